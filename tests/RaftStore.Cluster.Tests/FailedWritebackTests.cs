@@ -7,7 +7,12 @@ namespace RaftStore.Cluster.Tests;
 public sealed class FailedWritebackTests
 {
     [ThinDiskFact]
-    public async Task FailedSync_RestartAndMoreWrites_KeepsAcknowledgedWrites()
+    public Task FailedSync_RestartAndMoreWrites_KeepsAcknowledgedWrites() => FailAndRestartAsync(dropsCache: false);
+
+    [ThinDiskFact]
+    public Task FailedSync_CacheDroppedBeforeRestart_KeepsAcknowledgedWrites() => FailAndRestartAsync(dropsCache: true);
+
+    private static async Task FailAndRestartAsync(bool dropsCache)
     {
         using var disk = new ThinDisk();
         using var cluster = new TestCluster(1);
@@ -29,6 +34,11 @@ public sealed class FailedWritebackTests
         Assert.Contains("fdatasync", node.Process.Output.TrimEnd().Split('\n')[^1], StringComparison.Ordinal);
 
         disk.MakeRoom();
+        if (dropsCache)
+        {
+            disk.MountAnew();
+        }
+
         node.Start();
         await cluster.AllReadyAsync();
         Assert.True(await PutAsync("after") && await PutAsync("last"), node.Output);

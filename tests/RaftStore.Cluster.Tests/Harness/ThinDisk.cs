@@ -9,6 +9,7 @@ internal sealed class ThinDisk : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("raftstore-thin-").FullName;
     private string? _device;
+    private string? _usualRequestKiB;
     private bool _isSlow;
 
     public ThinDisk()
@@ -43,11 +44,17 @@ internal sealed class ThinDisk : IDisposable
 
     private string Filler => Path.Combine(Store, "filler");
 
+    private string RequestKiBPath => $"/sys/block/{Path.GetFileName(_device)}/queue/max_sectors_kb";
+
     /// <summary>Uses up the space behind it. Parts of files that were only zeros so far have no space from then on.</summary>
     public void UseUp()
     {
         Run("sync", "-f", MountPath);
         Run("fallocate", "--dig-holes", Image);
+
+        // Some kernels report success if only the first pages of a request found space. A request of one page is stored whole, or fails.
+        _usualRequestKiB ??= File.ReadAllText(RequestKiBPath);
+        File.WriteAllText(RequestKiBPath, (Environment.SystemPageSize >> 10).ToString(CultureInfo.InvariantCulture));
         using FileStream filler = new(Filler, FileMode.Create, FileAccess.Write, FileShare.None, bufferSize: 0);
         byte[] page = new byte[4096];
         page[0] = 1;
@@ -84,10 +91,15 @@ internal sealed class ThinDisk : IDisposable
 
     public void Dispose()
     {
+        // These limits would stay for the device's next user.
         if (_isSlow)
         {
-            // The limit would stay for the device's next user.
             SlowDown(0);
+        }
+
+        if (_usualRequestKiB is not null)
+        {
+            File.WriteAllText(RequestKiBPath, _usualRequestKiB);
         }
 
         // Lazy: the system removes the mounts at once, and frees the disk when the last process that uses it has ended.

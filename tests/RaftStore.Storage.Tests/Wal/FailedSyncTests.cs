@@ -60,6 +60,30 @@ public sealed class FailedSyncTests
         Assert.InRange(dropped, 1, 19);
     }
 
+    [Fact]
+    public void FailedSync_DiskSilentlyLostTheWriteBefore_RestartSavesItFromTheCache()
+    {
+        for (int seed = 0; seed < 20; seed++)
+        {
+            LogDriver driver = FailToSync(payloadBytes: 100, seed);
+            using (IFile segment = driver.Disk.Open(WalDirectory.SegmentPath(LogDriver.Directory, 1), FileOpenMode.ReadWrite))
+            {
+                // Leaves a part of the first entry in the cache only.
+                byte[] part = new byte[8192];
+                segment.Read(4096, part);
+                segment.Write(4096, new byte[part.Length]);
+                segment.DataSync();
+                segment.Write(4096, part);
+                driver.Disk.FailAt = driver.Disk.Operations + 1;
+                Assert.Throws<StorageIoException>(segment.DataSync);
+            }
+
+            driver.Restart();
+            driver.Disk.PowerCut(new Random(seed));
+            Assert.Equal(1, driver.Restart().Recovered!.Batches[0].LastIndex);
+        }
+    }
+
     /// <summary>A log with one durable entry, and a second one whose sync has failed.</summary>
     private static LogDriver FailToSync(int payloadBytes, int seed)
     {
