@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
 using ProtoBuf;
@@ -68,6 +69,8 @@ namespace RaftStore.Etcd;
 [ProtoSerializable(typeof(LeaderResponse))]
 [ProtoSerializable(typeof(ResignRequest))]
 [ProtoSerializable(typeof(ProclaimRequest))]
+[ProtoSerializable(typeof(KeyValue))]
+[ProtoSerializable(typeof(StoredLease))]
 internal sealed partial class EtcdModel : TypeModel;
 
 /// <summary>Connects <see cref="EtcdModel"/> with gRPC.</summary>
@@ -77,6 +80,15 @@ internal static class EtcdMarshaller<T>
 {
     /// <summary>Reads and writes such messages.</summary>
     public static readonly Marshaller<T> Instance = new(Write, Read);
+
+    /// <summary>The bytes of a message.</summary>
+    /// <param name="scratch">A buffer that it may overwrite.</param>
+    public static byte[] Encode(T message, ArrayBufferWriter<byte> scratch)
+    {
+        scratch.ResetWrittenCount();
+        EtcdModel.Instance.Serialize(scratch, message);
+        return scratch.WrittenSpan.ToArray();
+    }
 
     private static void Write(T message, Grpc.Core.SerializationContext context)
     {

@@ -191,6 +191,14 @@ public sealed class KvView
         return _root.VersionsIn(KeyRange.From(default), revision).Select(version => version.ToItem());
     }
 
+    /// <summary>Every key, ordered by the revision of its last change. They are sorted once, which takes about 30 bytes for each.</summary>
+    public IEnumerable<KvItem> ItemsByRevision()
+    {
+        Demand(KeyRange.From(default));
+        KeyVersion[] sorted = [.. _root.VersionsIn(KeyRange.From(default), Revision).OrderBy(version => version.ModRevision)];
+        return sorted.Select(version => version.ToItem());
+    }
+
     /// <summary>How many keys a range had at a revision.</summary>
     /// <param name="revision">From <see cref="CompactedRevision"/> to <see cref="Revision"/>. At <see cref="Revision"/> this is O(log n); at an older one it
     /// reads the whole range.</param>

@@ -148,49 +148,4 @@ public sealed class ImportTests
         await kvctl.WaitForExitAsync();
         return (kvctl.ExitCode, printed + await errors);
     }
-
-    /// <summary>An etcd of its own, with its data in a temporary directory.</summary>
-    private sealed class RealEtcd : IDisposable
-    {
-        private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-etcd-");
-        private readonly Process _process;
-
-        private RealEtcd()
-        {
-            string peers = $"http://127.0.0.1:{Ports.Next()}";
-            _process = Process.Start(new ProcessStartInfo("etcd",
-            [
-                "--data-dir", _data.FullName, "--listen-client-urls", Address, "--advertise-client-urls", Address, "--listen-peer-urls", peers,
-                "--initial-advertise-peer-urls", peers, "--initial-cluster", $"default={peers}", "--log-level", "error",
-            ]))!;
-        }
-
-        public string Address { get; } = $"http://127.0.0.1:{Ports.Next()}";
-
-        public static async Task<RealEtcd> StartAsync()
-        {
-            RealEtcd etcd = new();
-            using HttpClient http = new();
-            await Eventually.HoldsAsync("etcd is healthy", async () =>
-            {
-                try
-                {
-                    return (await http.GetStringAsync(etcd.Address + "/health")).Contains("true", StringComparison.Ordinal);
-                }
-                catch (HttpRequestException)
-                {
-                    return false;
-                }
-            });
-            return etcd;
-        }
-
-        public void Dispose()
-        {
-            _process.Kill();
-            _process.WaitForExit();
-            _process.Dispose();
-            _data.Delete(recursive: true);
-        }
-    }
 }

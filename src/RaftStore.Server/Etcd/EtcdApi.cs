@@ -1,5 +1,6 @@
 using Grpc.AspNetCore.Server.Model;
 using RaftStore.Etcd;
+using RaftStore.Server.Etcd.Backups;
 using RaftStore.Server.Http;
 using RaftStore.Server.Security;
 using RaftStore.Server.Service;
@@ -15,8 +16,8 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
     private readonly EtcdMethod[] _methods;
 
     /// <summary>Serves the node that <paramref name="host"/> runs.</summary>
-    public EtcdApi(
-        NodeHost host, StoreService store, MemberService membership, AuthService auth, Passwords passwords, BodyReader bodies, ServerSettings settings)
+    public EtcdApi(NodeHost host, StoreService store, MemberService membership, AuthService auth, BackupService backups, Passwords passwords, BodyReader bodies,
+        ServerSettings settings)
     {
         _guard = new CallGuard(host, settings);
         if (!settings.ServesEtcd)
@@ -28,7 +29,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         _methods =
         [
             .. Data(host, store, _guard), .. Leases(host, store, settings), .. Members(host, store, membership, settings),
-            .. Maintenance(host, store, membership),
+            .. Maintenance(new MaintenanceCalls(host, store, membership), new SnapshotCall(host, backups)),
             .. Auth(new AuthCalls(host, auth, passwords)),
         ];
         JsonGateway gateway = new(store, bodies, _guard);
@@ -113,9 +114,8 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         ];
     }
 
-    private static EtcdMethod[] Maintenance(NodeHost host, StoreService store, MemberService membership)
+    private static EtcdMethod[] Maintenance(MaintenanceCalls maintenance, SnapshotCall snapshots)
     {
-        MaintenanceCalls maintenance = new(host, store, membership);
         return
         [
             new UnaryMethod<EmptyRequest, StatusResponse>(
@@ -125,7 +125,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
             new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.Defragment, Right.Settings, maintenance.DefragmentAsync, "/maintenance/defragment"),
             new UnaryMethod<EmptyRequest, HashResponse>(EtcdMethods.Hash, Right.Snapshot, maintenance.HashAsync),
             new UnaryMethod<HashKvRequest, HashResponse>(EtcdMethods.HashKv, Right.Snapshot, maintenance.HashKvAsync, "/maintenance/hash"),
-            new StreamMethod<EmptyRequest, SnapshotResponse>(EtcdMethods.Snapshot, Right.Snapshot, maintenance.SnapshotAsync, "/maintenance/snapshot"),
+            new StreamMethod<EmptyRequest, SnapshotResponse>(EtcdMethods.Snapshot, Right.Snapshot, snapshots.SnapshotAsync, "/maintenance/snapshot"),
             new UnaryMethod<MoveLeaderRequest, HeaderResponse>(
                 EtcdMethods.MoveLeader, Right.Members, maintenance.MoveLeaderAsync, "/maintenance/transfer-leadership"),
             new UnaryMethod<HealthCheckRequest, HealthCheckResponse>(

@@ -1,15 +1,11 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Hashing;
-using System.Security.Cryptography;
-using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
-using RaftStore.Storage;
 
 namespace RaftStore.Server.Etcd;
 
@@ -18,9 +14,6 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
 {
     /// <summary>The version of etcd that this API is equal to. Kubernetes asks watches for their progress from 3.5.13 on.</summary>
     public const string EtcdVersion = "3.5.21";
-
-    /// <summary>How many bytes of a snapshot are in one answer.</summary>
-    private const int BlobBytes = 64 << 10;
 
     private ulong Self => host.Id.Value;
 
@@ -101,43 +94,6 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
         }
 
         return new HashResponse { Header = host.HeaderAt(view.Revision), Hash = hash.GetCurrentHashAsUInt32(), CompactRevision = view.CompactedRevision };
-    }
-
-    /// <summary>Sends a snapshot that <c>kvctl snapshot restore</c> takes. After it comes <see cref="SnapshotPadding"/>, and a SHA-256 of everything.</summary>
-    public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> answers)
-    {
-        (CapturedState? captured, Problem? refused) = await store.CaptureAsync(call.Service, isStale: true);
-        if (captured is null)
-        {
-            throw EtcdErrors.Of(refused!);
-        }
-
-        ArrayBufferWriter<byte> piece = new(2 * BlobBytes);
-        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => piece.Write(bytes));
-        long length = 0;
-        foreach (long _ in captured.View.WriteSnapshotInSteps(encoder))
-        {
-            if (piece.WrittenCount >= BlobBytes)
-            {
-                await SendAsync();
-            }
-        }
-
-        encoder.Complete();
-        piece.Write(SnapshotPadding.After(length + piece.WrittenCount));
-        await SendAsync();
-        piece.Write(hash.GetHashAndReset());
-        await SendAsync();
-
-        async Task SendAsync()
-        {
-            byte[] blob = piece.WrittenSpan.ToArray();
-            hash.AppendData(blob);
-            length += blob.Length;
-            piece.ResetWrittenCount();
-            await answers.WriteAsync(new SnapshotResponse { Header = host.Header(), Blob = blob }, call.Cancelled);
-        }
     }
 
     /// <summary>Hands leadership to another member. Only the leader takes this request.</summary>

@@ -86,6 +86,7 @@ internal static class ServerApp
         builder.Services.AddSingleton<StoreService>();
         builder.Services.AddSingleton<MemberService>();
         builder.Services.AddSingleton<AuthService>();
+        builder.Services.AddSingleton<BackupService>();
         builder.Services.AddSingleton<EtcdApi>();
         builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
         builder.Services.AddSingleton<HttpApi>();

@@ -35,8 +35,8 @@ internal sealed class HttpApi : IDisposable
     /// <summary>Serves the node that <paramref name="host"/> runs.</summary>
     /// <param name="etcd">The other API, with routes of its own.</param>
     /// <param name="bodies">Reads the bodies of all requests.</param>
-    public HttpApi(NodeHost host, StoreService store, MemberService membership, AuthService auth, AccessControl access, EtcdApi etcd, BodyReader bodies,
-        ServerSettings settings, ILoggerFactory loggers)
+    public HttpApi(NodeHost host, StoreService store, MemberService membership, AuthService auth, BackupService backups, AccessControl access, EtcdApi etcd,
+        BodyReader bodies, ServerSettings settings, ILoggerFactory loggers)
     {
         _access = access;
         _common = new CommonHeaders(host, settings.Name);
@@ -45,7 +45,7 @@ internal sealed class HttpApi : IDisposable
         _redirect = new LeaderRedirect(host, _common);
         _etcd = etcd;
         KvEndpoints keys = new(store, bodies, _common);
-        _snapshots = new SnapshotEndpoint(host, store, _common);
+        _snapshots = new SnapshotEndpoint(host, backups, _common);
         _watches = new WatchEndpoint(store, bodies, _common);
         SettingsEndpoint changes = new(store, bodies, _common);
         MembersEndpoint members = new(host, membership, bodies, _common);

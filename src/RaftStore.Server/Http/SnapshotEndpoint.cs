@@ -3,7 +3,6 @@ using System.Globalization;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
-using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;
@@ -14,20 +13,13 @@ namespace RaftStore.Server.Http;
 
 /// <summary><c>/v1/snapshot</c>: sends the store at one revision as a snapshot file. It is written from memory while it is sent; nothing is stored on
 /// this node's disk.</summary>
-internal sealed class SnapshotEndpoint(NodeHost host, StoreService store, CommonHeaders common) : IDisposable
+internal sealed class SnapshotEndpoint(NodeHost host, BackupService backups, CommonHeaders common) : IDisposable
 {
-    /// <summary>Snapshots sent at a time. Each keeps old versions in memory, and a processor busy with checksums.</summary>
-    private const int StreamsMax = 2;
-
     /// <summary>Slower readers are cut off, because the store keeps everything in the snapshot until it is sent. At this rate a gibibyte takes four and a
     /// half hours.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 64 << 10, gracePeriod: TimeSpan.FromSeconds(10));
 
-    /// <summary>How long a reader may stop reading. It is long, because the disk of a backup may hang and there are few of these streams.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
-
     private readonly CancellationTokenSource _stopping = new();
-    private int _streams;
 
     /// <summary>Cuts off the snapshots being sent: the process is about to end.</summary>
     public void BeginStopping() => _stopping.Cancel();
@@ -37,28 +29,7 @@ internal sealed class SnapshotEndpoint(NodeHost host, StoreService store, Common
 
     /// <summary>Answers <c>GET</c> and <c>HEAD</c>.</summary>
     public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
-    {
-        if (TryParse(request.Target, out bool isStale) is { } malformed)
-        {
-            return malformed;
-        }
-
-        if (Interlocked.Increment(ref _streams) > StreamsMax)
-        {
-            Interlocked.Decrement(ref _streams);
-            return new Problem(ProblemType.Overloaded, $"This node is already sending {StreamsMax} snapshots. Ask another node, or try again later.");
-        }
-
-        try
-        {
-            (CapturedState? captured, Problem? refused) = await store.CaptureAsync(request.Call, isStale);
-            return captured is null ? refused : await SendAsync(context, captured);
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _streams);
-        }
-    }
+        => TryParse(request.Target, out bool isStale) ?? await backups.SendAsync(request.Call, isStale, captured => SendAsync(context, captured));
 
     private static Problem? TryParse(RequestTarget target, out bool isStale)
     {
@@ -84,7 +55,7 @@ internal sealed class SnapshotEndpoint(NodeHost host, StoreService store, Common
         return null;
     }
 
-    private async ValueTask<Problem?> SendAsync(HttpContext context, CapturedState captured)
+    private async Task SendAsync(HttpContext context, CapturedState captured)
     {
         HttpResponse response = context.Response;
         common.Apply(response, captured.View.Revision);
@@ -93,7 +64,7 @@ internal sealed class SnapshotEndpoint(NodeHost host, StoreService store, Common
             $"attachment; filename=\"{host.Cluster}-{captured.View.Revision}.snap\"");
         if (HttpMethods.IsHead(context.Request.Method))
         {
-            return null;
+            return;
         }
 
         if (context.Features.Get<IHttpMinResponseDataRateFeature>() is { } rate)
@@ -101,7 +72,7 @@ internal sealed class SnapshotEndpoint(NodeHost host, StoreService store, Common
             rate.MinDataRate = SlowestRate;
         }
 
-        ClientSockets.SetPatience(context, Patience);
+        ClientSockets.SetPatience(context, BackupService.Patience);
         response.Headers.Connection = "close";
 
         PipeWriter writer = response.BodyWriter;
@@ -109,24 +80,14 @@ internal sealed class SnapshotEndpoint(NodeHost host, StoreService store, Common
 
         // The final chunk is missing, so a client can tell that the answer was cut off.
         using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping.Token, captured.Dropped);
-        try
+        foreach (long _ in captured.View.WriteSnapshotInSteps(encoder))
         {
-            foreach (long _ in captured.View.WriteSnapshotInSteps(encoder))
+            if ((await writer.FlushAsync(cutOff.Token)).IsCompleted)
             {
-                if ((await writer.FlushAsync(cutOff.Token)).IsCompleted)
-                {
-                    return null;
-                }
+                return;
             }
-        }
-        catch (KvInvariantException broken)
-        {
-            // The memory is corrupt, so every further answer could be wrong.
-            host.Fail(broken);
-            throw;
         }
 
         encoder.Complete();
-        return null;
     }
 }

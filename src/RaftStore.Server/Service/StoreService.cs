@@ -197,31 +197,6 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         return valueBytes <= ValueBytesMax ? null : ValueTooLong();
     }
 
-    /// <summary>Captures the state for a snapshot.</summary>
-    /// <returns>The state, or why there is none.</returns>
-    public async ValueTask<(CapturedState? State, Problem? Problem)> CaptureAsync(ServiceCall call, bool isStale)
-    {
-        if ((isStale ? permissions.CheckCaughtUp() : Outcomes.OfRead(await Replica.ConfirmReadAsync(DeadlineOf(call)))) is { } refused)
-        {
-            return (null, refused);
-        }
-
-        if (await Replica.CaptureAsync() is not { } captured)
-        {
-            NodeStatus status = Replica.Status;
-            return (null, status.Divergence is not null ? Outcomes.Diverged() : status.Loading is not null ? Outcomes.Loading() : Outcomes.ShuttingDown());
-        }
-
-        if (Permissions.Check(call, captured.View.Table<AuthView>()) is { } forbidden)
-        {
-            return (null, forbidden);
-        }
-
-        return captured.View.AppliedIndex == 0
-            ? (null, new Problem(ProblemType.NotCaughtUp, "This node has no data yet. Try again."))
-            : (captured, null);
-    }
-
     private Problem? Check<TCommand>(in TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {

@@ -36,13 +36,13 @@ public sealed class SnapshotFileReader : IDisposable
         _onVerified = onVerified;
         try
         {
-            long lengthBytes = SnapshotPadding.LengthWithout(file);
-            Metadata = SnapshotFormat.ReadHeader(file, path, cluster, out ClusterId found, out int headerBytes, out _chain);
+            (long start, long end) = EmbeddedSnapshot.Find(file);
+            Metadata = SnapshotFormat.ReadHeader(file, start, path, cluster, out ClusterId found, out int headerBytes, out _chain);
             Cluster = found;
-            (_expectedBlocks, _) = SnapshotFormat.ReadTrailer(file, lengthBytes, path, headerBytes, _expectedHash);
-            _trailerStart = lengthBytes - SnapshotFormat.TrailerBytes;
-            HashHeader(headerBytes);
-            _offset = headerBytes;
+            _offset = start + headerBytes;
+            (_expectedBlocks, _) = SnapshotFormat.ReadTrailer(file, end, path, _offset, _expectedHash);
+            _trailerStart = end - SnapshotFormat.TrailerBytes;
+            HashHeader(start, headerBytes);
         }
         catch
         {
@@ -109,14 +109,14 @@ public sealed class SnapshotFileReader : IDisposable
         }
     }
 
-    private void HashHeader(int headerBytes)
+    private void HashHeader(long start, int headerBytes)
     {
         for (int done = 0; done < headerBytes;)
         {
-            int count = _file.Read(done, _block.AsSpan(0, Math.Min(_block.Length, headerBytes - done)));
+            int count = _file.Read(start + done, _block.AsSpan(0, Math.Min(_block.Length, headerBytes - done)));
             if (count == 0)
             {
-                throw SnapshotFormat.Damaged(_path, done, "it ends within its header");
+                throw SnapshotFormat.Damaged(_path, start + done, "it ends within its header");
             }
 
             _hash.AppendData(_block, 0, count);

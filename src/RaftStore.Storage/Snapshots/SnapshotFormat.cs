@@ -92,55 +92,56 @@ internal static class SnapshotFormat
     /// <param name="headerBytes">Its length.</param>
     /// <param name="headerCrc">Its checksum, from which the first block's continues.</param>
     /// <exception cref="DataDirectoryException">It is damaged, from another cluster, or of a newer format.</exception>
-    internal static SnapshotMetadata ReadHeader(IFile file, string path, ClusterId? expected, out ClusterId cluster, out int headerBytes, out uint headerCrc)
+    internal static SnapshotMetadata ReadHeader(
+        IFile file, long offset, string path, ClusterId? expected, out ClusterId cluster, out int headerBytes, out uint headerCrc)
     {
         cluster = ClusterId.None;
         Span<byte> start = stackalloc byte[FixedHeaderBytes];
         long fileBytes = file.LengthBytes;
         headerBytes = 0;
         headerCrc = 0;
-        if (file.Read(0, start) < start.Length || BinaryPrimitives.ReadUInt32LittleEndian(start) != HeaderMagic)
+        if (file.Read(offset, start) < start.Length || BinaryPrimitives.ReadUInt32LittleEndian(start) != HeaderMagic)
         {
-            throw Damaged(path, 0, "its first bytes are not those of a snapshot");
+            throw Damaged(path, offset, "its first bytes are not those of a snapshot");
         }
 
         uint claimed = BinaryPrimitives.ReadUInt32LittleEndian(start[8..]);
         if (claimed is < FixedHeaderBytes + ChecksumBytes or > HeaderBytesMax || claimed > fileBytes - TrailerBytes)
         {
-            throw Damaged(path, 8, $"its header claims {claimed} bytes, but the file has {fileBytes}");
+            throw Damaged(path, offset + 8, $"its header claims {claimed} bytes, but the file has {fileBytes}");
         }
 
         byte[] header = new byte[claimed];
-        headerBytes = file.Read(0, header);
+        headerBytes = file.Read(offset, header);
         headerCrc = BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(header.Length - ChecksumBytes));
         if (headerBytes < header.Length || headerCrc != Crc32C.Compute(header.AsSpan(0, header.Length - ChecksumBytes)))
         {
-            throw Damaged(path, 0, "the checksum of its header does not match");
+            throw Damaged(path, offset, "the checksum of its header does not match");
         }
 
         ushort format = BinaryPrimitives.ReadUInt16LittleEndian(start[4..]);
         ushort group = BinaryPrimitives.ReadUInt16LittleEndian(start[6..]);
         if (group != GroupId.First.Value)
         {
-            throw new DataDirectoryException(path, 6,
+            throw new DataDirectoryException(path, offset + 6,
                 $"the snapshot belongs to group {group}, but this version knows only group {GroupId.First}. Start a newer version of RaftStore");
         }
 
         if (format != Format)
         {
-            throw new DataDirectoryException(path, 4,
+            throw new DataDirectoryException(path, offset + 4,
                 $"the snapshot has format {format}, but this version reads only format {Format}. Start the version of RaftStore that wrote it, or a newer one");
         }
 
         cluster = new ClusterId(BinaryPrimitives.ReadUInt64LittleEndian(start[16..]));
         if (expected is { } own && cluster != own)
         {
-            throw new DataDirectoryException(path, 16,
+            throw new DataDirectoryException(path, offset + 16,
                 $"the snapshot belongs to cluster {cluster}, but this directory to cluster {own}: files of two nodes were mixed. Put back the ones that "
                 + $"belong here");
         }
 
-        return DecodeMetadata(path, header, fileBytes);
+        return DecodeMetadata(path, offset, header, fileBytes);
     }
 
     /// <summary>Writes the trailer.</summary>
@@ -157,11 +158,11 @@ internal static class SnapshotFormat
     /// <summary>Reads the trailer from the end of a file, and checks it and the lengths it claims.</summary>
     /// <param name="hash">Receives the checksum of everything before it.</param>
     /// <exception cref="DataDirectoryException">It is damaged, or the file's length is not the claimed one.</exception>
-    internal static (long BlockCount, long ContentBytes) ReadTrailer(IFile file, long lengthBytes, string path, int headerBytes, Span<byte> hash)
+    internal static (long BlockCount, long ContentBytes) ReadTrailer(IFile file, long end, string path, long headerEnd, Span<byte> hash)
     {
-        long offset = lengthBytes - TrailerBytes;
+        long offset = end - TrailerBytes;
         Span<byte> trailer = stackalloc byte[TrailerBytes];
-        bool isWhole = offset >= headerBytes && file.Read(offset, trailer) == TrailerBytes;
+        bool isWhole = offset >= headerEnd && file.Read(offset, trailer) == TrailerBytes;
         if (!isWhole
             || BinaryPrimitives.ReadUInt32LittleEndian(trailer[4..]) != Crc32C.Compute(trailer[8..])
             || BinaryPrimitives.ReadUInt32LittleEndian(trailer[56..]) != TrailerMagic
@@ -172,7 +173,7 @@ internal static class SnapshotFormat
 
         long blockCount = BinaryPrimitives.ReadInt64LittleEndian(trailer[8..]);
         long contentBytes = BinaryPrimitives.ReadInt64LittleEndian(trailer[16..]);
-        long room = offset - headerBytes;
+        long room = offset - headerEnd;
         if (blockCount < 0 || contentBytes < blockCount || blockCount > room / BlockHeaderBytes || contentBytes != room - (blockCount * BlockHeaderBytes))
         {
             throw Damaged(path, offset + 8, $"its end claims {contentBytes} bytes in {blockCount} blocks, which does not match the file's length");
@@ -194,7 +195,7 @@ internal static class SnapshotFormat
     internal static DataDirectoryException Damaged(string path, long offsetBytes, string what)
         => new(path, offsetBytes, $"the snapshot is damaged: {what}", WalDirectory.Advice);
 
-    private static SnapshotMetadata DecodeMetadata(string path, ReadOnlySpan<byte> header, long fileBytes)
+    private static SnapshotMetadata DecodeMetadata(string path, long offset, ReadOnlySpan<byte> header, long fileBytes)
     {
         EntryId last = new(BinaryPrimitives.ReadInt64LittleEndian(header[24..]), BinaryPrimitives.ReadInt64LittleEndian(header[32..]));
         long clusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(header[40..]);
@@ -203,7 +204,7 @@ internal static class SnapshotFormat
         Configuration? configuration = length == rest.Length ? ConfigurationCodec.TryDecode(rest) : null;
         if (configuration is null || last.Index <= 0 || last.Term <= 0 || clusterTimeMs < 0)
         {
-            throw Damaged(path, 24,
+            throw Damaged(path, offset + 24,
                 $"its header makes no sense: entry {last}, cluster time {clusterTimeMs} ms and a configuration of {length} bytes");
         }
 

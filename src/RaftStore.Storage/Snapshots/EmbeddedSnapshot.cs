@@ -2,9 +2,10 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Storage;
 
-/// <summary>What follows a snapshot that etcd's client saves. It takes a file for complete if its length is a multiple of 512, and then a SHA-256.</summary>
-/// <remarks>After the snapshot come zeros, its length (i64) and a magic number (u64), both little-endian, and the SHA-256 of everything before it.</remarks>
-public static class SnapshotPadding
+/// <summary>A snapshot inside a file that etcd's client has saved.</summary>
+/// <remarks>The snapshot and the SHA-256 both begin at a multiple of 512 bytes; by the latter, etcd's client tells that the file is complete.
+/// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all before</code></remarks>
+public static class EmbeddedSnapshot
 {
     private const int UnitBytes = 512;
     private const int EndBytes = 2 * sizeof(long);
@@ -12,7 +13,7 @@ public static class SnapshotPadding
 
     /// <summary>What comes between the snapshot and the SHA-256.</summary>
     /// <param name="snapshotBytes">The snapshot's length.</param>
-    public static byte[] After(long snapshotBytes)
+    public static byte[] PaddingAfter(long snapshotBytes)
     {
         byte[] padding = new byte[EndBytes + ((UnitBytes - ((snapshotBytes + EndBytes) % UnitBytes)) % UnitBytes)];
         BinaryPrimitives.WriteInt64LittleEndian(padding.AsSpan(padding.Length - EndBytes), snapshotBytes);
@@ -20,13 +21,19 @@ public static class SnapshotPadding
         return padding;
     }
 
-    /// <summary>The length of the snapshot in a file that may have padding.</summary>
-    internal static long LengthWithout(IFile file)
+    /// <summary>Where the snapshot is in a file: all of it, unless etcd's client has saved it.</summary>
+    internal static (long Start, long End) Find(IFile file)
     {
         Span<byte> end = stackalloc byte[EndBytes];
         long endAt = file.LengthBytes - SnapshotFormat.HashBytes - EndBytes;
         bool isPadded = endAt >= 0 && file.Read(endAt, end) == EndBytes && BinaryPrimitives.ReadUInt64LittleEndian(end[sizeof(long)..]) == Magic;
-        long length = isPadded ? BinaryPrimitives.ReadInt64LittleEndian(end) : file.LengthBytes;
-        return length >= 0 && length <= endAt ? length : file.LengthBytes;
+        long length = BinaryPrimitives.ReadInt64LittleEndian(end);
+        if (!isPadded || length < 0 || length > endAt)
+        {
+            return (0, file.LengthBytes);
+        }
+
+        long start = (endAt - length) / UnitBytes * UnitBytes;
+        return (start, start + length);
     }
 }

@@ -1,0 +1,50 @@
+using System.Diagnostics;
+using RaftStore.Cluster.Tests.Harness;
+
+namespace RaftStore.Etcd.Tests;
+
+/// <summary>An etcd of its own, with its data in a temporary directory.</summary>
+internal sealed class RealEtcd : IDisposable
+{
+    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-etcd-");
+    private readonly Process _process;
+
+    private RealEtcd(string? dataPath)
+    {
+        string peers = $"http://127.0.0.1:{Ports.Next()}";
+        _process = Process.Start(new ProcessStartInfo("etcd",
+        [
+            "--data-dir", dataPath ?? _data.FullName, "--listen-client-urls", Address, "--advertise-client-urls", Address, "--listen-peer-urls", peers,
+            "--initial-advertise-peer-urls", peers, "--initial-cluster", $"default={peers}", "--log-level", "error",
+        ]))!;
+    }
+
+    public string Address { get; } = $"http://127.0.0.1:{Ports.Next()}";
+
+    /// <summary>Starts it, empty or on restored data.</summary>
+    public static async Task<RealEtcd> StartAsync(string? dataPath = null)
+    {
+        RealEtcd etcd = new(dataPath);
+        using HttpClient http = new();
+        await Eventually.HoldsAsync("etcd is healthy", async () =>
+        {
+            try
+            {
+                return (await http.GetStringAsync(etcd.Address + "/health")).Contains("true", StringComparison.Ordinal);
+            }
+            catch (HttpRequestException)
+            {
+                return false;
+            }
+        });
+        return etcd;
+    }
+
+    public void Dispose()
+    {
+        _process.Kill();
+        _process.WaitForExit();
+        _process.Dispose();
+        _data.Delete(recursive: true);
+    }
+}
