@@ -2,7 +2,7 @@ using System.IO.Pipelines;
 using System.Net;
 
 // An empty Kestrel endpoint: it accepts PUT and GET of '/', reads the body and answers 200 without content. It shows the most that a server of ours can
-// reach on a machine, and calibrates the load generator.
+// reach on a machine, and calibrates the load generator. GET /v1/watch stays open and silent: the least memory that a watch can take.
 int port = args is ["--port", var text] && int.TryParse(text, out int given) ? given : 7480;
 WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
 builder.WebHost.UseKestrelCore().ConfigureKestrel(options => options.Listen(IPAddress.Loopback, port));
@@ -19,6 +19,13 @@ app.Run(async context =>
             body.AdvanceTo(read.Buffer.End);
         }
         while (!read.IsCompleted);
+    }
+
+    if (context.Request.Path == "/v1/watch")
+    {
+        await context.Response.WriteAsync("event: progress\n\n", context.RequestAborted);
+        await Task.Delay(Timeout.Infinite, context.RequestAborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return;
     }
 
     context.Response.ContentLength = 0;

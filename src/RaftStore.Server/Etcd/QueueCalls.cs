@@ -72,7 +72,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     {
         KeyRange range = Under(request.Name);
         long sent = 0;
-        using WatchStream changes = await WatchAsync(call, new WatchQuery(range, WatchShape.Prefix), after: null);
+        using WatchStream changes = await WatchAsync(call, new WatchQuery(range), after: null);
         while (true)
         {
             RangeResponse found = await OldestAsync(call, request.Name);
@@ -114,7 +114,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         call = call with { Cancelled = end.Token };
         try
         {
-            using WatchStream ends = await WatchAsync(call, new WatchQuery(Under(name), WatchShape.Prefix) { HasPuts = false }, entered.Header!.Revision);
+            using WatchStream ends = await WatchAsync(call, new WatchQuery(Under(name)) { HasPuts = false }, entered.Header!.Revision);
             while ((await OldestAsync(call, name)).Kvs is not [var oldest] || oldest.CreateRevision != own.CreateRevision)
             {
                 await WaitAsync(call, ends);

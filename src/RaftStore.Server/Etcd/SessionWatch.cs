@@ -48,11 +48,8 @@ internal sealed class SessionWatch : IDisposable
     /// <summary>What to watch; null for a range without any key.</summary>
     public static WatchQuery? ToQuery(WatchCreateRequest request)
     {
-        ReadOnlyMemory<byte> key = request.Key.IsEmpty ? new byte[1] : request.Key;
-        (KeyRange range, WatchShape shape) = request.RangeEnd.IsEmpty ? (KeyRange.Only(key), WatchShape.Key)
-            : request.RangeEnd.Span is [0] ? (key.Span is [0] ? (KeyRange.Prefix(default), WatchShape.Prefix) : (KeyRange.From(key), WatchShape.Range))
-            : (KeyRange.Between(key, request.RangeEnd), IsPrefix(key, request.RangeEnd) ? WatchShape.Prefix : WatchShape.Range);
-        return range.End is { } end && end.Span.SequenceCompareTo(range.Start.Span) <= 0 ? null : new WatchQuery(range, shape)
+        KeyRange range = EtcdMessages.ToRange(request.Key.IsEmpty ? new byte[1] : request.Key, request.RangeEnd);
+        return range.IsEmpty ? null : new WatchQuery(range)
         {
             HasPuts = request.Filters?.Contains(FilterType.Noput) != true,
             HasDeletes = request.Filters?.Contains(FilterType.Nodelete) != true,
@@ -100,9 +97,6 @@ internal sealed class SessionWatch : IDisposable
         Stream.Dispose();
         _end.Dispose();
     }
-
-    private static bool IsPrefix(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
-        KeyRange.Prefix(key).End is { } next && next.Span.SequenceEqual(end.Span);
 
     private static Event ToEvent(in WatchedChange change) => change.Item.Version == 0
         ? new Event

@@ -42,7 +42,11 @@ internal sealed class WatchSession(NodeHost host, StoreService store, EtcdCall c
     {
         while (await requests.MoveNext(_end.Token))
         {
-            _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
+            if (_tasks.Count > 2 * _watches.Count)
+            {
+                _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
+            }
+
             WatchRequest request = requests.Current;
             if (request.CreateRequest is { } create)
             {
@@ -99,18 +103,33 @@ internal sealed class WatchSession(NodeHost host, StoreService store, EtcdCall c
             throw EtcdErrors.Of(problem);
         }
 
+        try
+        {
+            await AddAsync(request, stream);
+        }
+        catch (Exception)
+        {
+            stream?.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Gives a watch its id, tells the client, and begins to follow it.</summary>
+    /// <param name="stream">Null if its start has been compacted. If this throws, the caller still owns it.</param>
+    private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
+    {
         await _turn.WaitAsync(_end.Token);
         try
         {
             if (request.WatchId != 0 && _watches.ContainsKey(request.WatchId))
             {
-                stream?.Dispose();
                 await answers.WriteAsync(Refusal("mvcc: duplicate watch ID provided on the WatchStream"), _end.Token);
+                stream?.Dispose();
                 return;
             }
 
             long id = request.WatchId != 0 ? request.WatchId : FreeId();
-            ResponseHeader header = after is null ? host.HeaderAt(stream!.Revision) : host.Header();
+            ResponseHeader header = request.StartRevision <= 0 ? host.HeaderAt(stream!.Revision) : host.Header();
             await answers.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
             if (stream is null)
             {

@@ -16,10 +16,9 @@ internal static class Http2Detection
     /// <summary>How every HTTP/2 connection begins. No HTTP/1.1 request does.</summary>
     private static ReadOnlySpan<byte> Preface => "PRI "u8;
 
-    /// <summary>Handles a new connection.</summary>
+    /// <summary>Waits for a new connection's first bytes, and leaves them unread.</summary>
     /// <param name="patience">How long the client may send nothing.</param>
-    /// <param name="next">Serves the connection.</param>
-    public static async Task DetectAsync(ConnectionContext connection, TimeSpan patience, ConnectionDelegate next)
+    public static async Task DetectAsync(ConnectionContext connection, TimeSpan patience)
     {
         PipeReader input = connection.Transport.Input;
         while (true)
@@ -35,7 +34,6 @@ internal static class Http2Detection
                     connection.Features.Set<ITlsConnectionFeature>(Http2);
                 }
 
-                await next(connection);
                 return;
             }
         }

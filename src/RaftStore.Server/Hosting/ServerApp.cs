@@ -134,6 +134,9 @@ internal static class ServerApp
         // If this category logs anything, the framework creates an Activity and a scope for every request. The API logs failed requests itself.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         builder.Logging.AddConfiguration(builder.Configuration.GetSection(SettingSources.LoggingSection));
+
+        // We print no scopes, and Kestrel would keep one for each connection.
+        builder.Services.Configure<LoggerFilterOptions>(filter => filter.CaptureScopes = false);
     }
 
     private static void ConfigureKestrel(KestrelServerOptions kestrel, ServerSettings settings)
@@ -155,7 +158,8 @@ internal static class ServerApp
                 using IDisposable? place = ClientOutput.Attach(connection, unread, clients, host.Clients);
                 if (place is not null)
                 {
-                    await (certificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout, next) : next(connection));
+                    await (certificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
+                    await next(connection);
                 }
             });
             if (certificates is not null)

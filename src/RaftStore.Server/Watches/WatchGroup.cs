@@ -1,79 +1,97 @@
+using System.Runtime.InteropServices;
+
 namespace RaftStore.Server.Watches;
 
-/// <summary>The watches with one query. It keeps the latest messages, so that each change is looked up and encoded once, however many watches report it. A
-/// watch that falls further behind reads history.</summary>
+/// <summary>The watches with one query. It keeps a message until all of them have read it, so that each change is looked up and encoded once, however many
+/// watches report it. A watch that falls too far behind reads history. Any thread may use it.</summary>
 /// <param name="query">The query.</param>
 /// <param name="after">The group has every later message.</param>
 internal sealed class WatchGroup(WatchQuery query, long after)
 {
-    /// <summary>The most bytes of keys and values in the messages that are kept; there is always one.</summary>
-    private const long RecentBytesMax = 1 << 20;
+    /// <summary>The most bytes of messages that are kept for a watch that is behind; there is always room for one.</summary>
+    private const long UnreadBytesMax = 1 << 20;
 
-    private readonly Lock _gate = new();
-    private readonly List<WatchMessage> _recent = [];
+    /// <summary>What a change takes in memory besides its keys and values, roughly.</summary>
+    private const int ChangeBytes = 256;
 
-    // Messages before this place are forgotten. They are removed from the list together, which takes less time.
-    private int _start;
+    /// <summary>The watches that have read every message. It is also the lock for all fields, because an idle watch must be small.</summary>
+    private readonly LinkedList<WatchStream> _caughtUp = [];
+
+    private List<WatchMessage>? _unread;
+    private long _unreadBytes;
     private long _after = after;
-    private long _recentBytes;
-    private TaskCompletionSource _news = NewSignal();
 
     /// <summary>What its watches report.</summary>
     public WatchQuery Query => query;
 
-    /// <summary>How many watches are in it. Changed only by <see cref="WatchHub"/>, under its lock.</summary>
-    public int Members { get; set; }
+    /// <summary>How many watches are in it.</summary>
+    public int Members { get; private set; }
 
-    /// <summary>Completes when there is a message after those that <see cref="TryRead"/> returned. Get this task before you make that call.</summary>
-    public Task News => Volatile.Read(ref _news).Task;
+    /// <summary>Counts a new watch.</summary>
+    public void Join()
+    {
+        lock (_caughtUp)
+        {
+            Members++;
+        }
+    }
+
+    /// <summary>Removes a watch.</summary>
+    public void Leave(LinkedListNode<WatchStream> member)
+    {
+        lock (_caughtUp)
+        {
+            member.List?.Remove(member);
+            Members--;
+            ForgetIfRead();
+        }
+    }
 
     /// <summary>Adds a message and wakes the watches.</summary>
     public void Publish(WatchMessage message)
     {
-        lock (_gate)
+        lock (_caughtUp)
         {
-            _recent.Add(message);
-            _recentBytes += message.Bytes;
-            while (_recentBytes > RecentBytesMax && _start < _recent.Count - 1)
+            (_unread ??= []).Add(message);
+            _unreadBytes += SizeOf(message);
+            if (_unreadBytes > UnreadBytesMax)
             {
-                Forget();
+                ForgetOldest(_unread);
             }
-        }
 
-        Wake();
+            Wake(quietUpTo: message.Revision - 1);
+        }
     }
 
     /// <summary>Forgets all messages, because some may be missing from now on.</summary>
     /// <param name="revision">The group has every message after this revision.</param>
     public void Restart(long revision)
     {
-        lock (_gate)
+        lock (_caughtUp)
         {
-            _recent.Clear();
-            (_start, _recentBytes, _after) = (0, 0, revision);
+            (_unread, _unreadBytes, _after) = (null, 0, revision);
+            Wake(quietUpTo: 0);
         }
-
-        Wake();
     }
 
-    /// <summary>Finds the messages after a revision.</summary>
-    /// <returns>False if some of them are forgotten.</returns>
-    public bool TryRead(long revision, List<WatchMessage> into)
+    /// <summary>Finds the messages after a watch's revision. The next message will wake that watch.</summary>
+    /// <returns>False if some of them are forgotten. Then nothing wakes the watch.</returns>
+    public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into)
     {
-        lock (_gate)
+        lock (_caughtUp)
         {
-            if (revision < _after)
+            if (member.Value.Revision < _after)
             {
                 return false;
             }
 
-            int first = _recent.Count;
-            while (first > _start && _recent[first - 1].Revision > revision)
+            into.AddRange(MessagesAfter(member.Value.Revision));
+            if (member.List is null)
             {
-                first--;
+                _caughtUp.AddLast(member);
+                ForgetIfRead();
             }
 
-            into.AddRange(_recent.Slice(first, _recent.Count - first));
             return true;
         }
     }
@@ -81,31 +99,54 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     /// <summary>True if there is certainly no message after one revision, up to another.</summary>
     public bool HasNone(long after, long upTo)
     {
-        lock (_gate)
+        lock (_caughtUp)
         {
-            int first = _recent.Count;
-            while (first > _start && _recent[first - 1].Revision > after)
-            {
-                first--;
-            }
-
-            return after >= _after && (first == _recent.Count || _recent[first].Revision > upTo);
+            return after >= _after && (MessagesAfter(after) is not [var next, ..] || next.Revision > upTo);
         }
     }
 
-    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private static long SizeOf(WatchMessage message) => message.Bytes + (message.Changes.Count * ChangeBytes);
 
-    private void Wake() => Interlocked.Exchange(ref _news, NewSignal()).SetResult();
-
-    private void Forget()
+    private ReadOnlySpan<WatchMessage> MessagesAfter(long revision)
     {
-        WatchMessage oldest = _recent[_start++];
-        _recentBytes -= oldest.Bytes;
-        _after = oldest.Revision;
-        if (_start > _recent.Count / 2)
+        ReadOnlySpan<WatchMessage> all = CollectionsMarshal.AsSpan(_unread);
+        int first = all.Length;
+        while (first > 0 && all[first - 1].Revision > revision)
         {
-            _recent.RemoveRange(0, _start);
-            _start = 0;
+            first--;
         }
+
+        return all[first..];
+    }
+
+    private void Wake(long quietUpTo)
+    {
+        foreach (WatchStream watch in _caughtUp)
+        {
+            watch.Wake(quietUpTo);
+        }
+
+        _caughtUp.Clear();
+    }
+
+    private void ForgetIfRead()
+    {
+        if (_caughtUp.Count == Members && _unread is [.., var last])
+        {
+            (_unread, _unreadBytes, _after) = (null, 0, last.Revision);
+        }
+    }
+
+    /// <summary>Frees a quarter of the room at once, so that the list seldom has to move.</summary>
+    private void ForgetOldest(List<WatchMessage> unread)
+    {
+        int count = 0;
+        for (; _unreadBytes > UnreadBytesMax / 4 * 3 && count < unread.Count - 1; count++)
+        {
+            _unreadBytes -= SizeOf(unread[count]);
+            _after = unread[count].Revision;
+        }
+
+        unread.RemoveRange(0, count);
     }
 }

@@ -11,7 +11,7 @@ internal sealed class WatchHub(NodeHost host)
     private const int WaitMs = 10_000;
 
     /// <summary>How long it waits before a retry if the node has no state to read, in milliseconds.</summary>
-    private const int RetryMs = 100;
+    public const int RetryMs = 100;
 
     /// <summary>For each time that it has told this many watches of a change, it gathers changes for one millisecond. To wake a watch and send to it
     /// takes about 20 µs, and further changes cost little more. So even a thousand watches of busy keys take only a tenth of a processor.</summary>
@@ -20,7 +20,7 @@ internal sealed class WatchHub(NodeHost host)
     /// <summary>How long it gathers changes at most, in milliseconds.</summary>
     private const int GatherMsMax = 250;
 
-    /// <summary>Whoever holds it may use the index, the groups' members, and the lists below.</summary>
+    /// <summary>Whoever holds it may use the index and the lists below, and let watches join and leave.</summary>
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
     private readonly List<WatchGroup> _found = [];
@@ -47,23 +47,24 @@ internal sealed class WatchHub(NodeHost host)
                 _ = Task.Run(FollowAsync);
             }
 
-            if (!_index.TryGet(query, out WatchGroup? group))
+            if (_index.Get(query) is not { } group)
             {
                 group = new WatchGroup(query, _seen);
                 _index.Add(group);
             }
 
-            group.Members++;
+            group.Join();
             return group;
         }
     }
 
     /// <summary>Removes a watch.</summary>
-    public void Leave(WatchGroup group)
+    public void Leave(WatchGroup group, LinkedListNode<WatchStream> member)
     {
         lock (_gate)
         {
-            if (--group.Members == 0)
+            group.Leave(member);
+            if (group.Members == 0)
             {
                 _index.Remove(group);
             }
@@ -104,7 +105,7 @@ internal sealed class WatchHub(NodeHost host)
         lock (_gate)
         {
             _told.Clear();
-            _isFollowing = _index.Groups.Count > 0 && reason != RefusalReason.ShuttingDown;
+            _isFollowing = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
             if (_isFollowing && reason == RefusalReason.None && replica.View is { } view)
             {
                 Follow(view);
@@ -121,11 +122,7 @@ internal sealed class WatchHub(NodeHost host)
             // This node has loaded a snapshot, and the history before that is gone.
             // The groups first: a watch that reads in between must not take the gap for silence.
             long first = view.FirstChange - 1;
-            foreach (WatchGroup group in _index.Groups)
-            {
-                group.Restart(first);
-            }
-
+            _index.ForEach(group => group.Restart(first));
             Volatile.Write(ref _seen, first);
         }
 

@@ -1,134 +1,116 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace RaftStore.Server.Watches;
 
-/// <summary>Finds the groups that a change concerns. Watches of one key or a prefix cost a look-up for each length of prefix in use, however many there are;
-/// only those of a range are checked one by one. One thread at a time.</summary>
+/// <summary>Finds the groups that a change concerns, in O(log n) for each that it finds. One thread at a time.</summary>
+/// <remarks>An interval tree: groups are ordered by the start of their keys, and each node knows the furthest end below it. Random priorities keep it
+/// balanced (a treap), whatever clients ask for.</remarks>
 internal sealed class WatchIndex
 {
-    private static readonly KeyComparer Comparer = new();
+    private Node? _root;
 
-    private readonly Dictionary<WatchQuery, WatchGroup> _groups = [];
-    private readonly Dictionary<byte[], List<WatchGroup>> _byKey = new(Comparer);
-    private readonly SortedList<int, Dictionary<byte[], List<WatchGroup>>> _byPrefix = [];
-    private readonly List<WatchGroup> _ranges = [];
+    /// <summary>True if there is no group.</summary>
+    public bool IsEmpty => _root is null;
 
-    /// <summary>All groups.</summary>
-    public IReadOnlyCollection<WatchGroup> Groups => _groups.Values;
+    /// <summary>The group with a query, or null.</summary>
+    public WatchGroup? Get(WatchQuery query)
+    {
+        Node? node = _root;
+        while (node is not null && WatchQuery.Compare(query, node.Query) is not 0 and int order)
+        {
+            node = order < 0 ? node.Left : node.Right;
+        }
 
-    /// <summary>Finds the group with a query.</summary>
-    public bool TryGet(WatchQuery query, [NotNullWhen(true)] out WatchGroup? group) => _groups.TryGetValue(query, out group);
+        return node?.Group;
+    }
 
     /// <summary>Adds a group with a new query.</summary>
     public void Add(WatchGroup group)
     {
-        _groups.Add(group.Query, group);
-        byte[] start = group.Query.Keys.Start.ToArray();
-        switch (group.Query.Shape)
-        {
-            case WatchShape.Key:
-                Add(_byKey, start, group);
-                break;
-            case WatchShape.Prefix:
-                if (!_byPrefix.TryGetValue(start.Length, out Dictionary<byte[], List<WatchGroup>>? prefixes))
-                {
-                    _byPrefix.Add(start.Length, prefixes = new Dictionary<byte[], List<WatchGroup>>(Comparer));
-                }
-
-                Add(prefixes, start, group);
-                break;
-            default:
-                _ranges.Add(group);
-                break;
-        }
+        (Node? before, Node? after) = Split(_root, group.Query);
+        _root = Join(Join(before, new Node(group)), after);
     }
 
     /// <summary>Removes a group.</summary>
     public void Remove(WatchGroup group)
     {
-        _groups.Remove(group.Query);
-        byte[] start = group.Query.Keys.Start.ToArray();
-        switch (group.Query.Shape)
-        {
-            case WatchShape.Key:
-                Remove(_byKey, start, group);
-                break;
-            case WatchShape.Prefix:
-                Dictionary<byte[], List<WatchGroup>> prefixes = _byPrefix[start.Length];
-                Remove(prefixes, start, group);
-                if (prefixes.Count == 0)
-                {
-                    _byPrefix.Remove(start.Length);
-                }
-
-                break;
-            default:
-                _ranges.Remove(group);
-                break;
-        }
+        (Node? before, Node? after) = Split(_root, group.Query);
+        _root = Join(before, after);
     }
 
     /// <summary>Finds the groups whose keys include this one.</summary>
-    public void Find(ReadOnlySpan<byte> key, List<WatchGroup> into)
-    {
-        AddFound(_byKey, key, into);
-        for (int i = 0; i < _byPrefix.Count && _byPrefix.GetKeyAtIndex(i) <= key.Length; i++)
-        {
-            AddFound(_byPrefix.GetValueAtIndex(i), key[.._byPrefix.GetKeyAtIndex(i)], into);
-        }
+    public void Find(ReadOnlySpan<byte> key, List<WatchGroup> into) => Find(_root, key, into);
 
-        foreach (WatchGroup group in _ranges)
+    /// <summary>Does something with every group.</summary>
+    public void ForEach(Action<WatchGroup> action) => ForEach(_root, action);
+
+    private static void Find(Node? node, ReadOnlySpan<byte> key, List<WatchGroup> into)
+    {
+        for (; node is not null && node.Reaches(key); node = node.Right)
         {
-            if (group.Query.Keys.Contains(key))
+            Find(node.Left, key, into);
+            if (key.SequenceCompareTo(node.Query.Keys.Start.Span) < 0)
             {
-                into.Add(group);
+                return;
+            }
+
+            if (node.Query.Keys.Contains(key))
+            {
+                into.Add(node.Group);
             }
         }
     }
 
-    private static void AddFound(Dictionary<byte[], List<WatchGroup>> groups, ReadOnlySpan<byte> start, List<WatchGroup> into)
+    private static void ForEach(Node? node, Action<WatchGroup> action)
     {
-        if (groups.Count > 0 && groups.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(start, out List<WatchGroup>? found))
+        for (; node is not null; node = node.Right)
         {
-            into.AddRange(found);
+            ForEach(node.Left, action);
+            action(node.Group);
         }
     }
 
-    private static void Add(Dictionary<byte[], List<WatchGroup>> groups, byte[] start, WatchGroup group)
+    /// <summary>Divides a tree at a query. A group with that very query is in neither part.</summary>
+    private static (Node? Before, Node? After) Split(Node? node, WatchQuery query)
     {
-        if (!groups.TryGetValue(start, out List<WatchGroup>? same))
+        int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);
+        if (node is null || order == 0)
         {
-            groups.Add(start, same = []);
+            return (node?.Left, node?.Right);
         }
 
-        same.Add(group);
+        (Node? before, Node? after) = Split(order < 0 ? node.Left : node.Right, query);
+        return order < 0 ? (before, node.Adopt(after, node.Right)) : (node.Adopt(node.Left, before), after);
     }
 
-    private static void Remove(Dictionary<byte[], List<WatchGroup>> groups, byte[] start, WatchGroup group)
+    private static Node? Join(Node? before, Node? after) => before is null || after is null ? before ?? after
+        : before.Priority > after.Priority ? before.Adopt(before.Left, Join(before.Right, after))
+        : after.Adopt(Join(before, after.Left), after.Right);
+
+    private sealed class Node(WatchGroup group)
     {
-        List<WatchGroup> same = groups[start];
-        same.Remove(group);
-        if (same.Count == 0)
+        /// <summary>The query in this subtree whose keys end last.</summary>
+        private WatchQuery _furthest = group.Query;
+
+        public WatchGroup Group => group;
+
+        public WatchQuery Query => group.Query;
+
+        public int Priority { get; } = Random.Shared.Next();
+
+        public Node? Left { get; private set; }
+
+        public Node? Right { get; private set; }
+
+        /// <summary>False if all keys of this subtree's groups are before that one.</summary>
+        public bool Reaches(ReadOnlySpan<byte> key) => _furthest.Keys.End is not { } end || key.SequenceCompareTo(end.Span) < 0;
+
+        /// <summary>Replaces its children, and returns itself.</summary>
+        public Node Adopt(Node? left, Node? right)
         {
-            groups.Remove(start);
+            (Left, Right, _furthest) = (left, right, Further(Further(Query, left), right));
+            return this;
         }
-    }
 
-    private sealed class KeyComparer : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
-    {
-        public bool Equals(byte[]? x, byte[]? y) => x.AsSpan().SequenceEqual(y);
-
-        public int GetHashCode(byte[] obj) => GetHashCode(obj.AsSpan());
-
-        public byte[] Create(ReadOnlySpan<byte> alternate) => alternate.ToArray();
-
-        public bool Equals(ReadOnlySpan<byte> alternate, byte[] other) => alternate.SequenceEqual(other);
-
-        public int GetHashCode(ReadOnlySpan<byte> alternate)
-        {
-            HashCode hash = default;
-            hash.AddBytes(alternate);
-            return hash.ToHashCode();
-        }
+        private static WatchQuery Further(WatchQuery query, Node? child) =>
+            query.Keys.End is { } end && child is not null && child.Reaches(end.Span) ? child._furthest : query;
     }
 }

@@ -10,7 +10,7 @@ internal readonly record struct WatchedChange(KvItem Item, KvItem? Previous);
 /// <summary>All changes of one revision that a watch reports. Immutable once it is published.</summary>
 internal sealed class WatchMessage(long revision)
 {
-    private readonly List<WatchedChange> _changes = [];
+    private readonly List<WatchedChange> _changes = new(capacity: 1);
     private readonly Lock _gate = new();
     private Task<byte[]>? _encoded;
 

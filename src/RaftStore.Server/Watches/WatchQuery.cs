@@ -3,10 +3,11 @@ using RaftStore.Kv;
 namespace RaftStore.Server.Watches;
 
 /// <summary>What a watch reports. Watches with equal queries share their work.</summary>
-/// <param name="Keys">The keys.</param>
-/// <param name="Shape">How the keys were given.</param>
-internal sealed record WatchQuery(KeyRange Keys, WatchShape Shape)
+internal sealed class WatchQuery(KeyRange keys)
 {
+    /// <summary>The keys.</summary>
+    public KeyRange Keys => keys;
+
     /// <summary>False to leave out puts.</summary>
     public bool HasPuts { get; init; } = true;
 
@@ -25,32 +26,14 @@ internal sealed record WatchQuery(KeyRange Keys, WatchShape Shape)
     /// <summary>Whether a change belongs to this watch.</summary>
     public bool Wants(in KvItem change) => (change.Version == 0 ? HasDeletes : HasPuts) && Keys.Contains(change.Key.Span);
 
-    /// <inheritdoc/>
-    public bool Equals(WatchQuery? other) => other is not null && Shape == other.Shape && Flags == other.Flags
-        && Keys.IsSameAs(other.Keys);
-
-    /// <inheritdoc/>
-    public override int GetHashCode()
+    /// <summary>Orders queries by the start of their keys, and then by everything else.</summary>
+    /// <returns>0 if they are equal.</returns>
+    public static int Compare(WatchQuery left, WatchQuery right)
     {
-        HashCode hash = default;
-        hash.AddBytes(Keys.Start.Span);
-        hash.AddBytes(Keys.End.GetValueOrDefault().Span);
-        hash.Add(Flags);
-        return hash.ToHashCode();
+        int order = left.Keys.Start.Span.SequenceCompareTo(right.Keys.Start.Span);
+        order = order != 0 ? order : left.Keys.End.GetValueOrDefault().Span.SequenceCompareTo(right.Keys.End.GetValueOrDefault().Span);
+        return order != 0 ? order : left.Flags.CompareTo(right.Flags);
     }
 
-    private (bool, bool, bool, bool, bool) Flags => (HasPuts, HasDeletes, WantsPrevious, KeysOnly, Utf8);
-}
-
-/// <summary>How the keys of a watch were given, which decides how quickly a change finds it.</summary>
-internal enum WatchShape
-{
-    /// <summary>One key.</summary>
-    Key,
-
-    /// <summary>All keys with a prefix.</summary>
-    Prefix,
-
-    /// <summary>A start and an end.</summary>
-    Range,
+    private (bool, bool, bool, bool, bool, bool) Flags => (Keys.End.HasValue, HasPuts, HasDeletes, WantsPrevious, KeysOnly, Utf8);
 }

@@ -14,8 +14,13 @@ internal sealed class WatchStream : IDisposable
     private readonly WatchGroup _group;
     private readonly Caller _caller;
     private readonly IDisposable _place;
+    private readonly LinkedListNode<WatchStream> _member;
+    private readonly ITimer _timer;
+    private TaskCompletionSource _woken = NewSignal();
     private AuthView _rules;
     private long _handled;
+    private long _quietUpTo;
+    private bool _isCancelled;
 
     /// <summary>Begins a watch.</summary>
     /// <param name="after">Reports the changes after this revision.</param>
@@ -29,6 +34,8 @@ internal sealed class WatchStream : IDisposable
         _rules = view.Table<AuthView>();
         _host = host;
         _hub = hub;
+        _member = new LinkedListNode<WatchStream>(this);
+        _timer = TimeProvider.System.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _group = hub.Join(query, view);
         Revision = after;
         _handled = after;
@@ -55,25 +62,45 @@ internal sealed class WatchStream : IDisposable
     {
         long waitsUntilMs = _host.Clock.NowMs + (long)patience.TotalMilliseconds;
         Volatile.Write(ref _handled, Revision);
-        while (!TryRead(into, out Task news))
+        while (!TryRead(into, out int retryMs))
         {
             Volatile.Write(ref _handled, Revision);
-            cancellationToken.ThrowIfCancellationRequested();
+            if (Volatile.Read(ref _isCancelled) || cancellationToken.IsCancellationRequested)
+            {
+                throw new OperationCanceledException(cancellationToken);
+            }
+
             long leftMs = waitsUntilMs - _host.Clock.NowMs;
             if (leftMs <= 0)
             {
                 return;
             }
 
-            try
+            if (retryMs > 0)
             {
-                await news.WaitAsync(TimeSpan.FromMilliseconds(leftMs), cancellationToken);
-            }
-            catch (TimeoutException)
-            {
-                // Look once more: changes of other keys may have raised the revision.
+                _timer.Change(TimeSpan.FromMilliseconds(Math.Min(leftMs, retryMs)), Timeout.InfiniteTimeSpan);
+                using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
+                await Volatile.Read(ref _woken).Task;
+
+                // Before the next look: whatever happens after that look finds the new signal.
+                Interlocked.Exchange(ref _woken, NewSignal());
             }
         }
+    }
+
+    /// <summary>Called by its group when there is something to read.</summary>
+    /// <param name="quietUpTo">The watch has missed nothing up to this revision.</param>
+    public void Wake(long quietUpTo)
+    {
+        Volatile.Write(ref _quietUpTo, quietUpTo);
+        Signal(this);
+    }
+
+    /// <summary>Cancels this wait and every later one. Any thread. It saves a caller with two tokens the memory for linking them.</summary>
+    public void Cancel()
+    {
+        Interlocked.Exchange(ref _isCancelled, true);
+        Signal(this);
     }
 
     /// <summary>True if the caller has handled everything that there is to report up to this revision. It has handled what <see cref="ReadAsync"/> returned
@@ -87,27 +114,36 @@ internal sealed class WatchStream : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        _hub.Leave(_group);
+        _hub.Leave(_group, _member);
+        _timer.Dispose();
         _place.Dispose();
     }
 
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
+
     /// <summary>Reads what there is.</summary>
-    /// <returns>False if there is nothing new; then <paramref name="news"/> completes when there may be something new.</returns>
-    private bool TryRead(List<WatchMessage> into, out Task news)
+    /// <param name="retryMs">If there is nothing: how long to wait at most before the next look.</param>
+    /// <returns>False if there is nothing new.</returns>
+    private bool TryRead(List<WatchMessage> into, out int retryMs)
     {
-        // In this order: what is published in between is found now, or completes the task.
-        news = _group.News;
+        // In this order: what is published in between is found now, or wakes this watch.
+        retryMs = int.MaxValue;
         long seen = _hub.Seen;
-        if (_group.TryRead(Revision, into))
+        if (_group.TryRead(_member, into))
         {
             CheckRights(_host.Replica!.View);
             Revision = Math.Max(Revision, into.Count > 0 ? Math.Max(seen, into[^1].Revision) : seen);
             return into.Count > 0;
         }
 
+        // After a long silence, history may no longer reach back to the last read. It does not have to.
+        Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
         Replica replica = _host.Replica!;
         if (replica.View is not { } view || replica.Status.Divergence is not null || Revision > view.Revision)
         {
+            retryMs = WatchHub.RetryMs;
             return false;
         }
 
@@ -119,7 +155,7 @@ internal sealed class WatchStream : IDisposable
 
         CheckRights(view);
         Revision = WatchHistory.Read(view, Query, Revision, into, PieceBytes);
-        news = Task.CompletedTask;
+        retryMs = 0;
         return into.Count > 0;
     }
 

@@ -26,75 +26,44 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
     public void Dispose() => _stopping.Dispose();
 
     /// <summary>Answers a request.</summary>
-    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
-    {
-        if ((Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress) ?? UnreadAnswers.Check(context))
-            is { } malformed)
-        {
-            return malformed;
-        }
+    public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
+        (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress) ?? UnreadAnswers.Check(context)) is { } refused
+            ? new(refused) : SendAsync(context, store.WatchAsync(request.Call, query!, after), progress);
 
-        (WatchStream? stream, Problem? refused) = await store.WatchAsync(request.Call, query!, after);
+    /// <summary>Sends a watch until it ends. An idle watch waits here, so each parameter and variable adds to its memory.</summary>
+    private async ValueTask<Problem?> SendAsync(HttpContext context, ValueTask<(WatchStream?, Problem?)> opening, TimeSpan progress)
+    {
+        (WatchStream? stream, Problem? refused) = await opening;
+        opening = default;
         if (stream is null)
         {
             return refused;
         }
 
-        using (stream)
+        try
         {
+            using CancellationTokenRegistration leaving = context.RequestAborted.UnsafeRegister(static left => ((WatchStream)left!).Cancel(), stream);
             common.Apply(context.Response);
             context.Response.ContentType = "text/event-stream";
             context.Response.Headers.CacheControl = "no-store";
-            using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping.Token);
-            try
+            WatchWriter writer = new(context.Response.BodyWriter, stream);
+            List<WatchMessage> messages = [];
+            while (await writer.SendAsync(messages, _stopping.Token) && !context.RequestAborted.IsCancellationRequested)
             {
-                await SendAsync(context, stream, progress, end.Token);
+                messages.Clear();
+                await stream.ReadAsync(messages, progress, _stopping.Token);
             }
-            catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-            {
-                // The client notices the end of the stream, and continues on another node.
-            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The client notices the end of the stream, and continues on another node.
+        }
+        finally
+        {
+            stream.Dispose();
         }
 
         return null;
-    }
-
-    private static async Task SendAsync(HttpContext context, WatchStream stream, TimeSpan progress, CancellationToken cancellationToken)
-    {
-        WatchWriter writer = new(context.Response.BodyWriter, stream.Query);
-        List<WatchMessage> messages = [];
-        bool hasWaited = false;
-        writer.WriteProgress(stream.Revision);
-        while (true)
-        {
-            ValueTask<System.IO.Pipelines.FlushResult> sending = context.Response.BodyWriter.FlushAsync(cancellationToken);
-            hasWaited |= !sending.IsCompleted;
-            if ((await sending).IsCompleted)
-            {
-                return;
-            }
-
-            messages.Clear();
-            await stream.ReadAsync(messages, progress, cancellationToken);
-            if (stream.ResumeAt > 0)
-            {
-                writer.WriteEnd(hasWaited, stream.ResumeAt);
-                return;
-            }
-
-            ValueTask<bool> writing = writer.WriteAsync(messages);
-            hasWaited |= !writing.IsCompleted;
-            if (!await writing)
-            {
-                return;
-            }
-
-            if (messages.Count == 0)
-            {
-                hasWaited = false;
-                writer.WriteProgress(stream.Revision);
-            }
-        }
     }
 
     private Problem? Parse(IHeaderDictionary headers, ApiRequest received, out WatchQuery? query, out long? after, out TimeSpan progress)
@@ -133,11 +102,9 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
             after = seen;
         }
 
-        byte[] key = request.Key.ToArray();
-        (KeyRange keys, WatchShape shape) = request.HasKey ? (KeyRange.Only(key), WatchShape.Key)
-            : request.Start is null && request.End is null ? (KeyRange.Prefix(request.Prefix ?? []), WatchShape.Prefix)
-            : (request.Range, WatchShape.Range);
-        query = new WatchQuery(keys, shape)
+        KeyRange keys = request.HasKey ? KeyRange.Only(request.Key.ToArray())
+            : request.Start is null && request.End is null ? KeyRange.Prefix(request.Prefix ?? []) : request.Range;
+        query = new WatchQuery(keys)
         {
             HasPuts = request.Filter is not "delete",
             HasDeletes = request.Filter is not "put",

@@ -1,0 +1,80 @@
+using System.Net.Http.Json;
+using RaftStore.Kv;
+using RaftStore.Server.Service;
+using RaftStore.Server.Tests.Etcd;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Server.Watches;
+
+namespace RaftStore.Server.Tests.Watches;
+
+/// <summary>A watch below the APIs, where a test decides when it reads.</summary>
+public sealed class WatchStreamTests
+{
+    [Fact]
+    public async Task Read_BurstAfterItsSilenceWasCompacted_MissesNothing()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller writer = new(server.BaseAddress);
+        using WatchStream idle = await WatchAsync(server, "k");
+        using WatchStream other = await WatchAsync(server, "last");
+        await idle.ReadAsync([], TimeSpan.Zero, CancellationToken.None);
+        long revision = 0;
+        for (int i = 0; i < 5; i++)
+        {
+            revision = await writer.PutAsync("last", "1");
+            await ReadAsync(other, 1);
+        }
+
+        (await server.Client.PostAsJsonAsync("/v1/compact", new { revision })).EnsureSuccessStatusCode();
+
+        // More than a group keeps.
+        await writer.PutAsync("k", new string('a', 700_000));
+        await writer.PutAsync("k", new string('b', 700_000));
+        await writer.PutAsync("last", "2");
+        await ReadAsync(other, 1);
+
+        Assert.Equal([revision + 1, revision + 2], (await ReadAsync(idle, 2)).Select(message => message.Revision));
+    }
+
+    [Fact]
+    public async Task Message_ReadByEveryWatch_IsSharedAndThenFreed()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller writer = new(server.BaseAddress);
+        using WatchStream first = await WatchAsync(server, "k");
+        using WatchStream second = await WatchAsync(server, "k");
+        await writer.PutAsync("k", "1");
+
+        WeakReference message = await ReadBothAsync();
+
+        await TestServer.UntilAsync(() =>
+        {
+            GC.Collect();
+            return Task.FromResult(!message.IsAlive);
+        }, "the message is freed");
+
+        async Task<WeakReference> ReadBothAsync()
+        {
+            WatchMessage read = Assert.Single(await ReadAsync(first, 1));
+            Assert.Same(read, Assert.Single(await ReadAsync(second, 1)));
+            return new WeakReference(read);
+        }
+    }
+
+    private static async Task<WatchStream> WatchAsync(TestServer server, string key) => (await server.Service<StoreService>()
+        .WatchAsync(new ServiceCall(default, Right.Keys), new WatchQuery(KeyRange.Only(EtcdCaller.Bytes(key))), after: null)).Stream!;
+
+    private static async Task<List<WatchMessage>> ReadAsync(WatchStream watch, int count)
+    {
+        List<WatchMessage> all = [];
+        while (all.Count < count)
+        {
+            List<WatchMessage> next = [];
+            await watch.ReadAsync(next, TimeSpan.FromMinutes(1), CancellationToken.None);
+            Assert.True(next.Count > 0, $"the watch is silent, or has ended and would resume at {watch.ResumeAt}");
+            all.AddRange(next);
+        }
+
+        return all;
+    }
+}
