@@ -4,8 +4,7 @@
 #
 #   reset N [SETTING=VALUE...]  Starts an empty cluster and prints its addresses.
 #   stop I                      Kills member I; the first is 0.
-#   start I [SETTING=VALUE...]  Starts it again on its old data. A quota applies
-#                               to the whole cluster.
+#   start I [SETTING=VALUE...]  Starts it again on its old data.
 #   peerurl I                   Prints where member I listens for other members.
 #   join I URL                  Starts a member that was added with that URL.
 #   down                        Ends the cluster and removes its data.
@@ -71,21 +70,13 @@ wait_ready() { # I...
   done
 }
 
-# Changes the cluster's settings: NAME=VALUE...
-set_cluster() {
-  local body
-  body=$(printf ',"%s' "$@")
-  body=${body#,}
-  ask 0 /v1/cluster/settings -X PATCH -H 'Content-Type: application/json' -d "{${body//=/\":}}" --retry 5 >/dev/null
-}
-
 case ${1:-} in
 reset)
   count=$2
-  flags=() curl=() quota='' value=1572864
+  flags=() curl=() value=1572864
   for setting in "${@:3}"; do
     case $setting in
-    quota-backend-bytes=*) quota=${setting#*=} ;;
+    quota-backend-bytes=*) flags+=(--quota "${setting#*=}") ;;
     # etcd's limit is for the whole request.
     max-request-bytes=*) value=$((${setting#*=} > 1024 ? ${setting#*=} - 1024 : 1)) ;;
     cert-file=*) flags+=(--tls-cert "${setting#*=}") curl+=(-k --cert "${setting#*=}") ;;
@@ -111,17 +102,17 @@ reset)
     launch "$i"
   done
   wait_ready $(seq 0 $((count - 1)))
-  set_cluster "valueBytesMax=$value" ${quota:+"quotaBytes=$quota"}
+  ask 0 /v1/cluster/settings -X PATCH -H 'Content-Type: application/json' -d "{\"valueBytesMax\":$value}" --retry 5 >/dev/null
   for ((i = 0; i < count; i++)); do client "$i"; done
   ;;
 stop) kill_member "$2" ;;
 start)
-  launch "$2"
   for setting in "${@:3}"; do
     [[ $setting == quota-backend-bytes=* ]] || exit 3
-    wait_ready "$2"
-    set_cluster "quotaBytes=${setting#*=}"
+    sed -i '/^--quota$/,+1d' "$data/$2.flags"
+    printf '%s\n' --quota "${setting#*=}" >>"$data/$2.flags"
   done
+  launch "$2"
   ;;
 peerurl) echo "http://$(peer "$2")" ;;
 join)

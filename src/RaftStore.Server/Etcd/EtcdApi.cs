@@ -166,7 +166,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
 
     private static ValueTask<Problem?> HealthAsync(HttpContext context, NodeHost host)
     {
-        bool isHealthy = host.Replica is { View: { } view } replica && !replica.Status.Leader.IsNone && !QuotaAlarm.IsNearlyFull(view);
+        bool isHealthy = host.Replica is { View: { } view } replica && !replica.Status.Leader.IsNone && !QuotaAlarm.IsRaised(view);
         context.Response.StatusCode = isHealthy ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         WholeBody.WriteJson(context.Response, json => json.WriteString("health"u8, isHealthy ? "true"u8 : "false"u8));
         return ValueTask.FromResult<Problem?>(null);

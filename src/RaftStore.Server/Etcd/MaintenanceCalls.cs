@@ -37,8 +37,8 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
         });
     }
 
-    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They end by themselves when the cause is gone, but one can be set
-    /// by hand: then the store is read-only until somebody ends it.</summary>
+    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They end by themselves when the cause is gone, unless an operator or
+    /// <see cref="NodeQuota"/> has made the store read-only. As in etcd, the answer to a change names the alarm that it began or ended.</summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool isSet = request.Action == AlarmAction.Activate;
@@ -49,6 +49,8 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
             {
                 throw EtcdErrors.Of(refused);
             }
+
+            return new AlarmResponse { Header = host.Header(), Alarms = [new AlarmMember { MemberId = Self, Alarm = AlarmType.Nospace }] };
         }
 
         List<AlarmMember> alarms = [];
@@ -127,5 +129,5 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
     }
 
-    private bool IsFull() => host.Replica!.View is { } view && (view.Limits.IsReadOnly || QuotaAlarm.IsNearlyFull(view));
+    private bool IsFull() => host.Replica!.View is { } view && QuotaAlarm.IsRaised(view);
 }

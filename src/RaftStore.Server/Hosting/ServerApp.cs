@@ -83,6 +83,7 @@ internal static class ServerApp
         builder.Services.AddSingleton(services => new AccessControl(services.GetRequiredService<Authenticator>(), services.GetRequiredService<Permissions>(),
             services.GetRequiredService<ClientLimits>(), settings.Audit is { } audit
                 ? new AuditLog(audit, settings.Name, services.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Audit")) : null));
+        builder.Services.AddSingleton<NodeQuota>();
         builder.Services.AddSingleton<StoreService>();
         builder.Services.AddSingleton<MemberService>();
         builder.Services.AddSingleton<AuthService>();
@@ -92,6 +93,7 @@ internal static class ServerApp
         builder.Services.AddSingleton<HttpApi>();
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = KvCommand.ValueBytesMax + MessageRoomBytes);
         builder.Services.AddHostedService<NodeHostService>();
+        builder.Services.AddHostedService(services => services.GetRequiredService<NodeQuota>());
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs)
             + TimeSpan.FromSeconds(15));
         WebApplication app = builder.Build();

@@ -188,7 +188,7 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
             json.WriteStartObject("quota"u8);
             json.WriteNumber("usedBytes"u8, view.UsedBytes);
             json.WriteNumber("limitBytes"u8, view.Limits.QuotaBytes);
-            json.WriteBoolean("alarm"u8, QuotaAlarm.IsNearlyFull(view));
+            json.WriteBoolean("alarm"u8, QuotaAlarm.IsRaised(view));
             json.WriteEndObject();
         }
 

@@ -53,8 +53,8 @@ internal static class Outcomes
         KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
             "This touches more keys than one request may (setting rangeKeysMax), or the answer of the transaction is longer than 16 MiB. Do it in parts."),
         KvStatus.QuotaReached => new Problem(ProblemType.QuotaReached,
-            "The store is full (setting quotaBytes), or read-only (setting readOnly). Delete keys, which still works, or raise the quota. Deleted data counts "
-            + "until its history is compacted."),
+            "The store is full (setting quotaBytes, or a node's --quota), or read-only (setting readOnly). Delete keys, which still works, or raise the "
+            + "quota. Deleted data counts until its history is compacted."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,
             "The key or the value is longer than the cluster allows (settings keyBytesMax and valueBytesMax)."),
         KvStatus.AlreadyCompacted => new Problem(ProblemType.Compacted,

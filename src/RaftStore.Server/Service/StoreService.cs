@@ -10,7 +10,7 @@ namespace RaftStore.Server.Service;
 
 /// <summary>Reads and writes for every API. An API parses a request, calls this from any thread, and writes the answer; permissions, limits, consistency and
 /// timeouts are decided here. Needs a node of a formed cluster.</summary>
-internal sealed class StoreService(NodeHost host, Permissions permissions, ClientLimits limits, ServerSettings settings)
+internal sealed class StoreService(NodeHost host, Permissions permissions, ClientLimits limits, NodeQuota quota, ServerSettings settings)
 {
     /// <summary>How long a transaction may always be, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
@@ -64,7 +64,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         where TCommand : IKvCommand, allows ref struct
     {
         return Check(command) is { } refused
-            ? new PendingChange(default, refused) : new PendingChange(ProposeAsync(call, command.Encode(), resumeOn), audit: call.Audit);
+            ? new PendingChange(default, refused) : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes, resumeOn), audit: call.Audit);
     }
 
     /// <summary>Counts a lease's time to live from now on.</summary>
@@ -106,7 +106,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
-            return await new PendingChange(ProposeAsync(call, command, ResumeOn.ThreadPool), audit: call.Audit);
+            return await new PendingChange(ProposeAsync(call, command, transaction.ValueBytes, ResumeOn.ThreadPool), audit: call.Audit);
         }
 
         ReadOutcome read = await ReadAsync(call, default);
@@ -206,6 +206,15 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             : new Problem(ProblemType.InvalidKey, $"A key has 1 to {KvCommand.KeyBytesMax} bytes.");
     }
 
+    /// <summary>Proposes a command, unless its value is beyond this node's quota. One with an idempotency key may have been applied already, so only the state
+    /// machine can refuse it.</summary>
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, int valueBytes, ResumeOn resumeOn) =>
+        valueBytes > 0 && quota.IsExceeded(valueBytes) && call.Guard?.OnceKey is null && MayPropose(call.Caller, command)
+            ? ProposeIfRoomAsync(call, command, valueBytes) : ProposeAsync(call, command, resumeOn);
+
+    private async ValueTask<WriteOutcome> ProposeIfRoomAsync(ServiceCall call, ReadOnlyMemory<byte> command, int valueBytes) =>
+        await quota.EnforceAsync(valueBytes) ? Refused(KvStatus.QuotaReached) : await ProposeAsync(call, command, ResumeOn.ThreadPool);
+
     /// <summary>Proposes a command for a caller. The state machine checks their rights when it applies the command.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ResumeOn resumeOn)
     {
@@ -231,8 +240,11 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
         return unsure != RefusalReason.None ? new WriteOutcome(WriteCertainty.NotApplied, unsure, default)
             : MayPropose(call.Caller, command) ? await Replica.WriteAsync(acting, DeadlineOf(call))
-            : new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(KvStatus.Forbidden, View?.Revision ?? 0, 0, 0, null));
+            : Refused(KvStatus.Forbidden);
     }
+
+    /// <summary>An outcome as if the state machine had refused the command.</summary>
+    private WriteOutcome Refused(KvStatus why) => new(WriteCertainty.Applied, RefusalReason.None, new KvResult(why, View?.Revision ?? 0, 0, 0, null));
 
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
         permissions.Rules is not { } rules || KvCommand.IsAllowed(command.Span, rules.RightsOf(caller.Account));

@@ -24,6 +24,7 @@ internal sealed class CommandLineParser
         ["--discovery-srv"] = "--discover",
         ["--heartbeat-interval"] = "--heartbeat",
         ["--election-timeout"] = "--election-timeout-lower",
+        ["--quota-backend-bytes"] = "--quota",
     };
 
     private readonly RootCommand _root;

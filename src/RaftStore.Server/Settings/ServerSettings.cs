@@ -70,6 +70,9 @@ public sealed record ServerSettings
     /// <summary><c>--kept-log-size</c>: bytes of log kept after a snapshot, for members that are behind.</summary>
     public long KeptLogBytes { get; init; } = 1L << 30;
 
+    /// <summary><c>--quota</c>: the largest store that this node can hold, in bytes; 0 if only the cluster's quota applies.</summary>
+    public long QuotaBytes { get; init; }
+
     /// <summary><c>--byte-rate-limit</c>: bytes per second of one client; 0 for no limit.</summary>
     public long ClientBytesPerSecond { get; init; }
 

@@ -11,12 +11,18 @@ internal sealed class QuotaAlarm(ILogger log)
     private bool _isOn;
 
     /// <summary>True if most of the quota is used.</summary>
-    public static bool IsNearlyFull(KvView view) => PercentOf(view) >= AlarmPercent;
+    public static bool IsNearlyFull(KvView view) => IsNearlyFull(view.UsedBytes, view.Limits.QuotaBytes);
+
+    /// <inheritdoc cref="IsNearlyFull(KvView)"/>
+    public static bool IsNearlyFull(long usedBytes, long quotaBytes) => PercentOf(usedBytes, quotaBytes) >= AlarmPercent;
+
+    /// <summary>True if puts are refused, or soon will be. That is etcd's alarm NOSPACE.</summary>
+    public static bool IsRaised(KvView view) => view.Limits.IsReadOnly || IsNearlyFull(view);
 
     /// <summary>Compares the state with the last one.</summary>
     public void Look(KvView view)
     {
-        int percent = PercentOf(view);
+        int percent = PercentOf(view.UsedBytes, view.Limits.QuotaBytes);
         if (!_isOn && percent >= AlarmPercent)
         {
             _isOn = true;
@@ -29,5 +35,5 @@ internal sealed class QuotaAlarm(ILogger log)
         }
     }
 
-    private static int PercentOf(KvView view) => (int)(view.UsedBytes * 100.0 / view.Limits.QuotaBytes);
+    private static int PercentOf(long usedBytes, long quotaBytes) => (int)(usedBytes * 100.0 / quotaBytes);
 }

@@ -97,6 +97,11 @@ internal static partial class StartupLog
         "The store has room again: it uses {UsedBytes} bytes of a quota of {LimitBytes} (applied index {AppliedIndex})")]
     public static partial void QuotaHasRoom(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
 
+    [LoggerMessage(2342, LogLevel.Error,
+        "Making the cluster read-only: the store uses {UsedBytes} bytes, and this node's --quota is {LimitBytes}. Delete keys and compact, or raise --quota. "
+        + "Then run 'kvctl settings set readOnly=0' (applied index {AppliedIndex})")]
+    public static partial void OwnQuotaReached(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
+
     [LoggerMessage(2309, LogLevel.Information, "Joining: {Detail}")]
     public static partial void Joining(ILogger log, string detail);
 

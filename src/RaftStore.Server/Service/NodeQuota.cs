@@ -1,0 +1,51 @@
+using RaftStore.Kv;
+using RaftStore.Server.Settings;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Service;
+
+/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node must apply whatever the others accept. So when it is full, it
+/// makes the whole cluster read-only, until an operator ends that.</summary>
+internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log) : BackgroundService
+{
+    /// <summary>How often to compare. What the other nodes accept in this time goes beyond the quota.</summary>
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+
+    private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
+
+    /// <summary>True if the store as this node knows it, and that many more bytes, are beyond the quota.</summary>
+    public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
+
+    /// <summary>Checks <see cref="IsExceeded"/> again on the newest state, since somebody may just have made room, and makes a full store read-only.</summary>
+    /// <returns>True if the bytes certainly do not fit.</returns>
+    public async Task<bool> EnforceAsync(int moreBytes)
+    {
+        if (await host.Replica!.ConfirmReadAsync(DeadlineMs) != Node.RefusalReason.None || !IsExceeded(moreBytes))
+        {
+            return false;
+        }
+
+        // One value that is far too long must not stop everybody's writes.
+        if (host.Replica.View is { Limits.IsReadOnly: false } view && QuotaAlarm.IsNearlyFull(view.UsedBytes, settings.QuotaBytes))
+        {
+            StartupLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
+            ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
+            await host.Replica.WriteAsync(ActingCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs);
+        }
+
+        return true;
+    }
+
+    /// <inheritdoc/>
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using PeriodicTimer timer = new(Interval);
+        while (settings.QuotaBytes > 0 && await timer.WaitForNextTickAsync(stoppingToken))
+        {
+            if (IsExceeded(moreBytes: 0) && host.Replica!.View is { Limits.IsReadOnly: false })
+            {
+                await EnforceAsync(moreBytes: 0);
+            }
+        }
+    }
+}

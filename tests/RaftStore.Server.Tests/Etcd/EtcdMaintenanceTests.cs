@@ -1,0 +1,96 @@
+using System.Net;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Node;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Storage;
+using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+
+namespace RaftStore.Server.Tests.Etcd;
+
+/// <summary>etcd's service Maintenance: snapshots and alarms.</summary>
+public sealed class EtcdMaintenanceTests
+{
+    [Fact]
+    public async Task Snapshot_Saved_IsABackupOfOurs()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        long revision = await etcd.PutAsync("k", new string('v', 200_000));
+        await using FileStream file = new(Path.GetTempFileName(), FileMode.Open, FileAccess.Write, FileShare.Read, bufferSize: 0, FileOptions.DeleteOnClose);
+
+        using var call = await AskForSnapshotAsync(etcd);
+        await foreach (SnapshotResponse answer in call.ResponseStream.ReadAllAsync())
+        {
+            await file.WriteAsync(answer.Blob);
+        }
+
+        Assert.Equal(32, file.Length % 512);
+        Assert.Equal(revision, KeptSnapshot.Check(new PosixFileSystem(), file.Name).Facts.Revision);
+    }
+
+    [Fact]
+    public async Task Snapshot_TwoAreNotRead_TheThirdIsRefusedUntilOneEnds()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        await etcd.PutAsync("k", new string('v', 1 << 20));
+        using var first = await AskForSnapshotAsync(etcd);
+        using (var second = await AskForSnapshotAsync(etcd))
+        {
+            await Task.WhenAll(NextAsync(first), NextAsync(second));
+
+            Assert.Equal(HttpStatusCode.ServiceUnavailable, (await server.Client.GetAsync("/v1/snapshot")).StatusCode);
+        }
+
+        await TestServer.UntilAsync(async () => (await server.Client.GetAsync("/v1/snapshot")).IsSuccessStatusCode, "a place is free");
+    }
+
+    [Fact]
+    public async Task Quota_OfTheNodeReached_RefusesPutsUntilDisarmed()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
+        using EtcdCaller etcd = new(server.BaseAddress);
+        await AssertNoSpaceAsync(etcd, 200_000);
+        Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
+
+        long revision = await etcd.PutAsync("k", new string('v', 95_000));
+        await AssertNoSpaceAsync(etcd, 10_000);
+        await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k") });
+        await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision + 1, Physical = true });
+
+        await AssertNoSpaceAsync(etcd, 1);
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, (await server.Client.GetAsync("/health")).StatusCode);
+        Assert.True(await HasAlarmAsync(etcd, AlarmAction.Deactivate));
+        Assert.Equal(revision + 2, await etcd.PutAsync("k", "1"));
+        Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
+    }
+
+    [Fact]
+    public async Task Quota_PassedByAWriteThatTheNodeCannotRefuse_RaisesTheAlarm()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
+        using EtcdCaller etcd = new(server.BaseAddress);
+        using HttpRequestMessage put = new(HttpMethod.Put, "/v1/kv/k") { Content = new ByteArrayContent(new byte[200_000]) };
+        put.Headers.Add("Idempotency-Key", "once");
+
+        (await server.Client.SendAsync(put)).EnsureSuccessStatusCode();
+
+        await TestServer.UntilAsync(() => HasAlarmAsync(etcd, AlarmAction.Get), "the alarm is raised");
+    }
+
+    private static async Task<AsyncDuplexStreamingCall<EmptyRequest, SnapshotResponse>> AskForSnapshotAsync(EtcdCaller etcd)
+    {
+        var call = etcd.Open(EtcdMethods.Snapshot);
+        await call.RequestStream.WriteAsync(new EmptyRequest());
+        await call.RequestStream.CompleteAsync();
+        return call;
+    }
+
+    private static async Task AssertNoSpaceAsync(EtcdCaller etcd, int valueBytes) => Assert.Equal(
+        (StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"),
+        await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("more"), Value = new byte[valueBytes] }));
+
+    private static async Task<bool> HasAlarmAsync(EtcdCaller etcd, AlarmAction action) =>
+        (await etcd.CallAsync(EtcdMethods.Alarm, new AlarmRequest { Action = action, Alarm = AlarmType.Nospace })).Alarms is [_];
+}
