@@ -198,8 +198,8 @@ or start another one as well:
   ensure_product_built
   [[ -e $conf || $tls != *--tls ]] || make_certificates
   [[ -e $conf ]] || save_conf
-  trap 'exit 130' INT
-  trap 'exit 143' TERM
+  trap 'interrupt 130' INT
+  trap 'interrupt 143' TERM
   trap undo_start EXIT
   local i
   for i in $(all_nodes); do launch "$i"; done

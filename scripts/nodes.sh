@@ -56,6 +56,12 @@ make_certificates() {
   "$REPO/scripts/kvctl" tls init "$data_dir/tls" n{1..9} >/dev/null || die 1 "The certificates could not be made; the reason is above."
 }
 
+# Ends the script with code $1 after a signal. If a node has just been started, that waits until its pid is recorded: else nobody could stop it.
+interrupt() {
+  interrupted=$1
+  [[ -n ${is_launching:-} ]] || exit "$interrupted"
+}
+
 launch() {
   local i=$1 directory runner=() how=(--cluster "$(founders)")
   look_at "$i"
@@ -84,6 +90,7 @@ launch() {
   directory=$(readlink -f "$BUILD_DIR/current")
   # In its own session, the node does not get a Ctrl-C that is typed in this terminal. Until it has one, closing the terminal must not end it.
   trap '' HUP
+  local is_launching=true
   command -v setsid >/dev/null 2>&1 && runner=(setsid)
   "${runner[@]}" dotnet "$directory/raftstore/raftstore.dll" \
     --name "n$i" --data "$data_dir/n$i" \
@@ -95,6 +102,8 @@ launch() {
   facts=$(process_facts "$pid") || die 1 "n$i ended at once; see $(log_file "$i")"
   echo "$pid ${facts#* }" >"$(pid_file "$i")"
   started+=("$i")
+  is_launching=
+  [[ -z ${interrupted:-} ]] || exit "$interrupted"
 }
 
 # Waits until the given nodes ($2...) have ended. Kills those that take longer than $1 seconds.
