@@ -33,6 +33,9 @@ require_dotnet() {
     die "$WRAPPER_FAILED" "dotnet is not on the PATH: install the .NET 10 SDK (https://dotnet.microsoft.com/download), then run this again."
 }
 
+# Builds quietly. The compiler takes a third less time if the runtime does not profile it.
+dotnet_build() { DOTNET_TieredPGO=0 dotnet build -v quiet -nologo "$@"; }
+
 # Fails, and says what to do, if a source file is not formatted.
 check_format() {
   # By folder it takes a third of the time that the solution takes. Then the generated files must be left out.
@@ -100,7 +103,7 @@ build_product_locked() {
 
   [[ ! -e $BUILD_DIR/current ]] || why=" because its sources changed"
   say "Building RaftStore (Release)$why; this takes a minute or two …"
-  if ! dotnet build "$REPO/RaftStore.Product.slnf" -c Release -v quiet -nologo -clp:NoSummary >"$log" 2>&1; then
+  if ! dotnet_build "$REPO/RaftStore.Product.slnf" -c Release -clp:NoSummary >"$log" 2>&1; then
     cat "$log" >&2
     die "$WRAPPER_FAILED" "The build failed; its output is above and in $log."
   fi

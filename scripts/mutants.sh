@@ -36,12 +36,12 @@ check_arguments() {
 
 # The build with mutants goes to bin/Mutants and obj/Mutants of each project, next to the ordinary one.
 build_mutants() {
-  local quiet=(--no-restore -nodeReuse:false -v quiet -nologo)
+  local options=(--no-restore -nodeReuse:false)
   say "Building with the bugs in place …"
   quietly dotnet restore "$REPO/RaftStore.sln" -v quiet
-  quietly dotnet build "$tool" -c Release "${quiet[@]}"
+  quietly dotnet_build "$tool" -c Release "${options[@]}"
   MUTANTS_TESTS=$(dotnet "$tool/bin/Release/net10.0/RaftStore.Mutants.dll" projects) \
-    quietly dotnet build "$tool/Woven.targets" -c Mutants "${quiet[@]}"
+    quietly dotnet_build "$tool/Woven.targets" -c Mutants "${options[@]}"
 }
 
 check_arguments "$@"

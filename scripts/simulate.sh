@@ -20,7 +20,7 @@ fi
 
 require_dotnet
 project="$REPO/src/RaftStore.Simulation"
-with_build_lock quietly dotnet build "$project" -c Release -v quiet -nologo
+with_build_lock quietly dotnet_build "$project" -c Release
 
 # Compiling the framework's code for this processor makes many runs faster by about a seventh. But it takes half a second at the start, which a single
 # run does not win back.

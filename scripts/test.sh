@@ -100,7 +100,7 @@ start_project() {
   # Without job control, a background process ignores Ctrl-C.
   (
     trap - INT QUIT
-    exec dotnet test "$REPO/tests/$name/$name.csproj" -c "$configuration" --no-build -nologo -m:1 "${filter[@]}" \
+    exec dotnet test "$REPO/tests/$name/bin/$configuration/net10.0/$name.dll" --nologo "${filter[@]}" \
       --logger "trx;LogFileName=$name.trx" --logger "console;verbosity=minimal" --results-directory "$results" \
       </dev/null >"$results/$name.out" 2>&1
   ) &
@@ -177,8 +177,8 @@ tell_slowest() {
 }
 
 # Nearly all processes of the tests are short. The runtime would spend a third of the time on optimizing code that hardly runs any more, so it waits until a
-# method has been called this often (hexadecimal).
-export DOTNET_TC_CallCountThreshold=${DOTNET_TC_CallCountThreshold:-7FFF}
+# method has been called this often (hexadecimal), and does not profile it first.
+export DOTNET_TC_CallCountThreshold=${DOTNET_TC_CallCountThreshold:-7FFF} DOTNET_TieredPGO=${DOTNET_TieredPGO:-0}
 
 check_words
 require_dotnet
@@ -191,7 +191,7 @@ if [[ -n ${STRICT:-} ]]; then
 fi
 if $build; then
   echo "Building ($configuration${STRICT:+, warnings are errors}) …"
-  if ! with_build_lock dotnet build RaftStore.sln -c "$configuration" -v quiet -nologo ${STRICT:+-p:Strict=true} >"$results/build.out" 2>&1; then
+  if ! with_build_lock dotnet_build RaftStore.sln -c "$configuration" ${STRICT:+-p:Strict=true} >"$results/build.out" 2>&1; then
     cat "$results/build.out"
     die 1 "The build failed; no test was run."
   fi

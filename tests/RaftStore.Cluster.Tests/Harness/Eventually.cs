@@ -8,6 +8,9 @@ internal static class Eventually
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>A long wait looks less and less often, because each look takes processor time from the nodes that it waits for.</summary>
+    private static readonly TimeSpan IntervalMax = TimeSpan.FromMilliseconds(150);
+
     /// <summary>Returns once the condition holds.</summary>
     /// <param name="what">The condition in words, for the failure message.</param>
     /// <param name="details">What to add to the message, such as the nodes' logs.</param>
@@ -23,6 +26,7 @@ internal static class Eventually
             }
 
             await ticks.WaitForNextTickAsync();
+            ticks.Period = ticks.Period < IntervalMax ? ticks.Period * 1.2 : IntervalMax;
         }
     }
 
