@@ -19,7 +19,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
         // The next key in byte order is the same one with a zero byte after it.
         byte[] next = new byte[key.Length + 1];
         key.CopyTo(next);
-        return Between(key, next);
+        return Between(next.AsMemory(..^1), next);
     }
 
     /// <summary>Every key that begins with <paramref name="prefix"/>.</summary>

@@ -36,6 +36,9 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     /// <inheritdoc/>
     public PipeWriter Output => this;
 
+    /// <summary>Counts the connection's bytes; null if they are not limited.</summary>
+    public ClientMeter? Meter => _meter;
+
     /// <summary>Whether there would be a free place if the server had to wait for this client.</summary>
     public bool HasRoom => _unread.HasRoom(_client);
 
@@ -54,7 +57,6 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
         ClientOutput output = new(connection, unread, meter, recent);
         connection.Transport = output;
         connection.Features.Set(output);
-        connection.Features.Set(meter);
         return limits.TakeConnection(client);
     }
 

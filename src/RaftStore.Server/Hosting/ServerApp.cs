@@ -1,4 +1,5 @@
 using System.Text;
+using System.Threading.RateLimiting;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -152,12 +153,19 @@ internal static class ServerApp
         long memoryBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
         ClientLimits clients = kestrel.ApplicationServices.GetRequiredService<ClientLimits>();
         UnreadAnswers unread = new(UnreadAnswers.PlacesMaxFor(memoryBytes));
+
+        // Kestrel's own limit counts each address of --listen separately, but they all share the memory and the open files.
+        ConcurrencyLimiter connections = new(new ConcurrencyLimiterOptions
+        {
+            PermitLimit = OpenFiles.ConnectionsMax(ConnectionsMaxFor(memoryBytes, settings), OpenFiles.Count(), OpenFiles.Limits()),
+        });
         kestrel.ConfigureEndpointDefaults(endpoint =>
         {
             endpoint.Protocols = HttpProtocols.Http1AndHttp2;
             endpoint.Use(next => async connection =>
             {
-                using IDisposable? place = ClientOutput.Attach(connection, unread, clients, host.Clients);
+                using RateLimitLease room = connections.AttemptAcquire();
+                using IDisposable? place = room.IsAcquired ? ClientOutput.Attach(connection, unread, clients, host.Clients) : null;
                 if (place is not null)
                 {
                     await (certificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
@@ -170,7 +178,6 @@ internal static class ServerApp
             }
         });
         KestrelServerLimits limits = kestrel.Limits;
-        limits.MaxConcurrentConnections = OpenFiles.ConnectionsMax(ConnectionsMaxFor(memoryBytes, settings), OpenFiles.Count(), OpenFiles.Limits());
         limits.MaxConcurrentUpgradedConnections = 0;
         limits.Http2.MaxStreamsPerConnection = StreamsMax;
         limits.MaxRequestBodySize = settings.ValueBytesMax;

@@ -51,7 +51,7 @@ internal sealed class RequestPipeline
         long startedTicks = Stopwatch.GetTimestamp();
         RequestTarget target = RequestTarget.Parse(context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget);
         ApiRoute route = _routes.Find(target.Path);
-        Visitor visitor = default;
+        AuditEntry? audit = null;
         Problem? problem = null;
         _metrics.Enter();
         try
@@ -62,23 +62,12 @@ internal sealed class RequestPipeline
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 
-            WriteGuard? guard = null;
-            bool isDone = false;
             problem = _gate.Check(context, target, route);
             if (problem is null)
             {
-                visitor = await _access.AdmitAsync(context, target, route);
-                problem = visitor.Problem ?? _redirect.Check(context, target, route, out isDone) ?? GuardHeaders.Parse(context.Request, route, out guard);
-            }
-
-            if (problem is null && !isDone)
-            {
-                if (route.Handle is null)
-                {
-                    CallerFeature.Set(context, visitor.Caller, visitor.Audit);
-                }
-
-                problem = await (route.Handle ?? _passOn)(context, new ApiRequest(target, route, visitor.Caller, guard, visitor.Audit));
+                Visitor visitor = await _access.AdmitAsync(context, target, route);
+                audit = visitor.Audit;
+                problem = visitor.Problem ?? await HandleAsync(context, target, route, visitor);
             }
 
             if (problem is not null)
@@ -111,8 +100,26 @@ internal sealed class RequestPipeline
         }
         finally
         {
-            AccessControl.Leave(context, visitor.Audit, problem);
+            AccessControl.Leave(context, audit, problem);
             _metrics.Leave(route, context.Request.Method, context.Response.StatusCode, Stopwatch.GetTimestamp() - startedTicks);
         }
+    }
+
+    /// <summary>Passes an admitted request to its handler, unless it is redirected.</summary>
+    private ValueTask<Problem?> HandleAsync(HttpContext context, RequestTarget target, ApiRoute route, in Visitor visitor)
+    {
+        WriteGuard? guard = null;
+        Problem? problem = _redirect.Check(context, target, route, out bool isDone) ?? GuardHeaders.Parse(context.Request, route, out guard);
+        if (problem is not null || isDone)
+        {
+            return new(problem);
+        }
+
+        if (route.Handle is null)
+        {
+            CallerFeature.Set(context, visitor.Caller, visitor.Audit);
+        }
+
+        return (route.Handle ?? _passOn)(context, new ApiRequest(target, route, visitor.Caller, guard, visitor.Audit));
     }
 }

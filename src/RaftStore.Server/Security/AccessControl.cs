@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Server.Etcd;
+using RaftStore.Server.Hosting;
 using RaftStore.Server.Http;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Service;
@@ -52,7 +53,7 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
     private static ClientId ClientOf(HttpContext context, Caller caller)
     {
         ClientId client = ClientId.Of(caller);
-        if (context.Features.Get<ClientMeter>() is { } meter)
+        if (context.Features.Get<ClientOutput>()?.Meter is { } meter)
         {
             meter.Client = client;
         }
