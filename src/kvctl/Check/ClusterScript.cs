@@ -26,9 +26,10 @@ internal static class ClusterScript
             string error = await process.StandardError.ReadToEndAsync();
             await output;
             await process.WaitForExitAsync();
+            string said = string.Join(' ', error.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));
             return process.ExitCode == 0
                 ? (null, false)
-                : ($"{called}: {(error.Trim() is { Length: > 0 } said ? Escape.Line(said) : $"exit code {process.ExitCode}")}", process.ExitCode == Refused);
+                : ($"{called}: {(said.Length > 0 ? Escape.Line(said) : $"exit code {process.ExitCode}")}", process.ExitCode == Refused);
         }
         catch (Win32Exception exception)
         {
