@@ -132,6 +132,20 @@ public sealed class NodeReadTests
         Assert.Equal(RefusalReason.ShuttingDown, TestCluster.Result(wait));
     }
 
+    // Defect: after any watch, SIGTERM took up to ten seconds.
+    [Fact]
+    public void WaitForRevision_ShutdownBegins_DoesNotDelayIt()
+    {
+        TestCluster cluster = new(1);
+        TestNode node = cluster.RunUntilLeader();
+        ValueTask<RefusalReason> wait = node.Replica.WaitForRevisionAsync(9, cluster.NowMs + 20_000);
+
+        node.Replica.BeginShutdown();
+        cluster.Run(50);
+
+        Assert.Equal(RefusalReason.ShuttingDown, TestCluster.Result(wait));
+    }
+
     [Fact]
     public void ConfirmRead_LeaderWithoutAQuorum_TimesOut()
     {

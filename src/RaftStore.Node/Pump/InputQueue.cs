@@ -29,6 +29,9 @@ internal sealed class InputQueue(NodeOptions options)
     private bool _isPumpWaiting;
     private bool _readsWakePump = true;
 
+    /// <summary>True once it accepts no more requests of clients.</summary>
+    public bool IsClosed => Volatile.Read(ref _isClosed);
+
     /// <summary>Unfinished requests from callers on this node and others.</summary>
     public int Waiters
     {

@@ -77,6 +77,12 @@ internal sealed class ReadPath(PumpContext context, LeaderAbsence absence, Appli
         {
             FinishAll(_gathering, RefusalReason.NoLeader);
         }
+
+        // A node that stops waits for its open requests, and the revision that these want may never come.
+        if (context.Inputs.IsClosed)
+        {
+            _revisions.Refuse(RefusalReason.ShuttingDown);
+        }
     }
 
     /// <summary>Asks for the next confirmation if reads are waiting and none is under way.</summary>
