@@ -24,16 +24,20 @@ internal sealed class PeerCipher : IDisposable
     private int _encrypted;
     private int _timeoutMs;
 
+    /// <summary>When the handshake must be over, by <see cref="Environment.TickCount64"/>; null once it is.</summary>
+    private readonly long? _handshakeEndMs;
+
     /// <summary>Shakes hands; it blocks.</summary>
     /// <param name="socket">The connection.</param>
     /// <param name="credentials">This node's certificate, and whom it trusts.</param>
     /// <param name="isServer">True for an accepted connection.</param>
-    /// <param name="timeoutMs">How long the other side may take for each message.</param>
+    /// <param name="timeoutMs">How long the other side may take for all of it.</param>
     /// <exception cref="HandshakeException">One side does not accept the other's certificate, or the other side does not use TLS.</exception>
     public PeerCipher(PeerSocket socket, TlsCredentials credentials, bool isServer, int timeoutMs)
     {
         _socket = socket;
         _timeoutMs = timeoutMs;
+        _handshakeEndMs = Environment.TickCount64 + timeoutMs;
         _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, _, _, errors) => IsTrusted(errors));
         try
         {
@@ -58,6 +62,7 @@ internal sealed class PeerCipher : IDisposable
             }
 
             SendHeld(timeoutMs);
+            _handshakeEndMs = null;
         }
         catch (Exception e) when (e is AuthenticationException or IOException)
         {
@@ -167,7 +172,9 @@ internal sealed class PeerCipher : IDisposable
         {
             // During the handshake, the other side waits for what is held.
             cipher.SendHeld(cipher._timeoutMs);
-            return cipher._socket.ReceivePlain(buffer, cipher._timeoutMs) is >= 0 and int count ? count : throw new SilenceException();
+            int? leftMs = (int?)(cipher._handshakeEndMs - Environment.TickCount64);
+            return leftMs is not <= 0 && cipher._socket.ReceivePlain(buffer, leftMs ?? cipher._timeoutMs) is >= 0 and int count
+                ? count : throw new SilenceException();
         }
 
         public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));

@@ -41,7 +41,14 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
             return null;
         }
 
-        X509ChainPolicy policy = new() { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
+        X509ChainPolicy policy = new()
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+
+            // Otherwise a stranger's certificate can name any URL for its issuer, and the node fetches that and waits.
+            DisableCertificateDownloads = true,
+        };
         policy.CustomTrustStore.AddRange(Authorities);
         return policy;
     }

@@ -23,6 +23,7 @@ internal sealed class TlsFiles : IDisposable
     private readonly Timer _timer;
     private (string, string, string?) _seen;
     private DateTime _warned;
+    private DateTime _retryAt = DateTime.MaxValue;
     private TlsCredentials _current;
 
     /// <summary>Reads the files.</summary>
@@ -65,18 +66,35 @@ internal sealed class TlsFiles : IDisposable
         {
             WarnBeforeTheEnd();
             (string, string, string?) now = ReadText();
-            if (now == _seen)
+            if (now == _seen && DateTime.UtcNow < _retryAt)
             {
                 return;
             }
 
-            _seen = now;
-            Volatile.Write(ref _current, TlsCredentials.Read(now.Item1, now.Item2, now.Item3));
+            (_seen, _retryAt) = (now, DateTime.MaxValue);
+            TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
+            CheckDates(next);
+            Volatile.Write(ref _current, next);
             SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
         }
         catch (Exception e) when (IsBadFile(e))
         {
             SecurityLog.CertificateRefused(_log, Purpose, _paths.Certificate, Describe(e));
+        }
+    }
+
+    private void CheckDates(TlsCredentials next)
+    {
+        DateTime notBefore = next.Certificate.TargetCertificate.NotBefore.ToUniversalTime();
+        if (notBefore > DateTime.UtcNow)
+        {
+            _retryAt = notBefore;
+            throw new CryptographicException($"It is not valid until {notBefore:u}, and will be used from then on");
+        }
+
+        if (next.NotAfter < DateTime.UtcNow && next.NotAfter < Current.NotAfter)
+        {
+            throw new CryptographicException($"It expired at {next.NotAfter:u}");
         }
     }
 

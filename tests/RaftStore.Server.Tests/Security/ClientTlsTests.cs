@@ -1,6 +1,8 @@
 using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Server.Security;
 using RaftStore.Server.Tests.Support;
 
@@ -60,6 +62,32 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
+    public async Task ClientCertificate_NamesAUrlForItsIssuer_IsRefusedWithoutFetchingIt()
+    {
+        await using TestServer server = Start(_authority.Issue("server", "localhost"), ("tls-client-ca", _authority.AuthorityPath));
+        using TcpListener trap = new(IPAddress.Loopback, 0);
+        trap.Start();
+        using TestAuthority foreign = new("foreign");
+        using HttpClient stranger = Client(server, foreign.Issue("me", "me", issuerUrl: $"http://{trap.LocalEndpoint}/"));
+
+        await Assert.ThrowsAnyAsync<HttpRequestException>(() => stranger.GetStringAsync("/livez"));
+
+        Assert.False(trap.Pending());
+    }
+
+    [Fact]
+    public void Certificate_ReplacedByAnExpiredOne_Stays()
+    {
+        using TlsFiles files = new(_authority.Issue("server", "localhost"), "clients", NullLogger.Instance);
+        TlsCredentials valid = files.Current;
+
+        _authority.Issue("server", "localhost", isExpired: true);
+        files.Look();
+
+        Assert.Same(valid, files.Current);
+    }
+
+    [Fact]
     public async Task Status_ShowsWhenTheCertificateExpires()
     {
         await using TestServer server = Start(_authority.Issue("server", "localhost"));
@@ -81,7 +109,7 @@ public sealed class ClientTlsTests : IDisposable
         if (own is not null)
         {
             X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(own.Certificate, own.Key);
-            handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, additionalCertificates: null);
+            handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
         }
 
         return new HttpClient(handler) { BaseAddress = new Uri($"https://localhost:{server.BaseAddress.Port}") };
@@ -90,7 +118,7 @@ public sealed class ClientTlsTests : IDisposable
     /// <summary>The serial number of the certificate that a new connection gets.</summary>
     private async Task<string> SerialAsync(TestServer server)
     {
-        using System.Net.Sockets.TcpClient connection = new();
+        using TcpClient connection = new();
         await connection.ConnectAsync(IPAddress.Loopback, server.BaseAddress.Port);
         await using SslStream tls = new(connection.GetStream());
         await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = "localhost", CertificateChainPolicy = _authority.Policy });

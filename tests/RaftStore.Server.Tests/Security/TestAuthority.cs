@@ -14,9 +14,9 @@ internal sealed class TestAuthority : IDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-tls-");
     private readonly X509Certificate2 _authority;
 
-    public TestAuthority()
+    public TestAuthority(string name = "test")
     {
-        CertificateRequest request = new("CN=test", ECDsa.Create(ECCurve.NamedCurves.nistP256), HashAlgorithmName.SHA256);
+        CertificateRequest request = new("CN=" + name, ECDsa.Create(ECCurve.NamedCurves.nistP256), HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
         _authority = request.CreateSelfSigned(Now.AddYears(-2), Now.AddYears(2));
         File.WriteAllText(AuthorityPath, _authority.ExportCertificatePem());
@@ -36,7 +36,8 @@ internal sealed class TestAuthority : IDisposable
     /// <param name="file">The name of the files.</param>
     /// <param name="host">Whom it names.</param>
     /// <param name="isExpired">Whether it was valid until yesterday.</param>
-    public TlsPaths Issue(string file, string host, bool isExpired = false)
+    /// <param name="issuerUrl">Where it says that its authority can be fetched.</param>
+    public TlsPaths Issue(string file, string host, bool isExpired = false, string? issuerUrl = null)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new("CN=" + host, key, HashAlgorithmName.SHA256);
@@ -48,6 +49,11 @@ internal sealed class TestAuthority : IDisposable
         else
         {
             names.AddDnsName(host);
+        }
+
+        if (issuerUrl is not null)
+        {
+            request.CertificateExtensions.Add(new X509AuthorityInformationAccessExtension(ocspUris: null, [issuerUrl]));
         }
 
         request.CertificateExtensions.Add(names.Build());
