@@ -39,8 +39,8 @@ internal static class CommandLayout
 
     /// <summary>Checks the layout of a command that consists of this many numbers.</summary>
     /// <returns>What is wrong, or null.</returns>
-    internal static string? CheckNumbers(ReadOnlySpan<byte> bytes, int count) =>
-        bytes.Length == NumbersAt + (sizeof(long) * count) && bytes[2] == 0 && bytes[3] == 0
+    internal static string? CheckNumbers(ReadOnlySpan<byte> bytes, int count, byte knownFlags = 0) =>
+        bytes.Length == NumbersAt + (sizeof(long) * count) && (bytes[2] & ~knownFlags) == 0 && bytes[3] == 0
         && BinaryPrimitives.ReadUInt32LittleEndian(bytes[NumberCountAt..]) == count
             ? null
             : FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} are not a command of kind {bytes[0]}");

@@ -7,18 +7,21 @@ namespace RaftStore.Kv;
 /// <summary>Creates a lease.</summary>
 /// <param name="Id">The lease's id; 0 if the store is to choose one.</param>
 /// <param name="TtlMs">Its time to live in milliseconds; see <see cref="KvLease.IsTtl"/>.</param>
+/// <param name="IsSession">See <see cref="KvLease.IsSession"/>.</param>
 /// <remarks>
 /// <code>
-///  0  kind 8, format 1, flags 0, 0
+///  0  kind 8, format 1, flags (1: a session), 0
 ///  4  u32  how many numbers follow
 ///  8  i64  the id
 /// 16  i64  the time to live
 /// </code>
 /// </remarks>
-public readonly record struct GrantLeaseCommand(long Id, long TtlMs) : ICommand<GrantLeaseCommand>, IKvCommand
+public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
 {
     /// <summary>An entry makes fewer leases than this, so ids that begin at the entry's index times this are unlikely to be taken.</summary>
     internal const int IdsPerEntry = 1024;
+
+    private const byte SessionFlag = 1;
 
     static byte ICommand<GrantLeaseCommand>.Kind => 8;
 
@@ -29,17 +32,22 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs) : ICommand<
     public int ValueBytes => 0;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(8, Id, TtlMs);
+    public ReadOnlyMemory<byte> Encode()
+    {
+        byte[] command = CommandLayout.EncodeNumbers(8, Id, TtlMs);
+        command[2] = IsSession ? SessionFlag : default;
+        return command;
+    }
 
     static string? ICommand<GrantLeaseCommand>.Read(ReadOnlySpan<byte> bytes, out GrantLeaseCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 2) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, 2, SessionFlag) is { } error)
         {
             return error;
         }
 
-        command = new GrantLeaseCommand(CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1));
+        command = new GrantLeaseCommand(CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1), bytes[2] == SessionFlag);
         return KvLease.IsTtl(command.TtlMs)
             ? null
             : FormattableString.Invariant($"a lease cannot have a time to live of {command.TtlMs} ms");
@@ -61,15 +69,15 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs) : ICommand<
         }
 
         return state.HasRoomFor(LeasesView.StoredBytesOfOne)
-            ? entry.Unchanged(KvStatus.Done) with { Lease = Grant(state, Id, TtlMs, isOfOneKey: false) }
+            ? entry.Unchanged(KvStatus.Done) with { Lease = Grant(state, Id, TtlMs, isOfOneKey: false, IsSession) }
             : entry.Unchanged(KvStatus.QuotaReached);
     }
 
     /// <summary>Creates a lease whose id is free, or 0 to choose one.</summary>
-    internal static LeaseTerms Grant(KvState state, long id, long ttlMs, bool isOfOneKey)
+    internal static LeaseTerms Grant(KvState state, long id, long ttlMs, bool isOfOneKey, bool isSession = false)
     {
         long chosen = id != 0 ? id : state.Leases.FreeIdFrom(state.AppliedIndex * IdsPerEntry);
-        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isOfOneKey) { Owner = state.Account });
+        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isOfOneKey) { Owner = state.Account, IsSession = isSession });
         return new LeaseTerms(chosen, ttlMs);
     }
 }

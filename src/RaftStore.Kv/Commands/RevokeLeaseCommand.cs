@@ -58,12 +58,17 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         return new KvResult(KvStatus.Done, state.Revision, 0, lease.KeySet.Count, null);
     }
 
-    /// <summary>Whether somebody may end a lease: whoever made it, or may write all its keys and take its lock.</summary>
+    /// <summary>Whether somebody may end a lease: whoever made it, or may write all its keys and take its lock. Only root ends a session of others.</summary>
     internal static bool IsAllowed(KvLease lease, AccountRights rights, KvState state)
     {
         if (lease.Owner != 0 && lease.Owner == state.Account)
         {
             return true;
+        }
+
+        if (lease.IsSession && !rights.IsEverything)
+        {
+            return false;
         }
 
         if (state.Locks.Find(lease.Id) is { } claim && !LockName.IsAllowed(claim.Name, rights))

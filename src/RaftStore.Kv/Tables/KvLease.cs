@@ -37,6 +37,12 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>The account that made it, which may use and end it whatever keys it has; 0 if nobody with an account did.</summary>
     public long Owner { get; init; }
 
+    /// <summary>True if it was opened as a session. Other users may end an ordinary lease without keys, as in etcd, but not a session.</summary>
+    public bool IsSession { get; init; }
+
+    /// <summary>As snapshots and the state hash have it: 1 for the lease of one key, 2 for a session, 0 for any other.</summary>
+    internal uint Kind => IsOfOneKey ? 1U : IsSession ? 2U : 0;
+
     /// <summary>For a lease that serves as a session: idempotency keys up to this sequence number are settled, so a late repetition must not be carried
     /// out.</summary>
     internal long SettledUpTo { get; init; }

@@ -215,7 +215,7 @@ internal readonly record struct LeaderSpan(long Term, long RenewedMs)
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
 /// 16  i64  cluster time of the renewal
-/// 24  i64  0, or 1 if the lease is of one key
+/// 24  i64  0, or 1 if the lease is of one key, or 2 for a session
 /// 32  i64  0, or up to which sequence number the session's idempotency keys are settled
 /// 40  i64  0, or the account that made it
 /// </code>
@@ -263,7 +263,7 @@ public sealed class LeasesView : TableView
 
         foreach (KvLease lease in _leases.Values)
         {
-            Write(record, lease.Id, lease.TtlMs, lease.RenewedMs, lease.IsOfOneKey ? 1 : 0, lease.SettledUpTo, lease.Owner);
+            Write(record, lease.Id, lease.TtlMs, lease.RenewedMs, lease.Kind, lease.SettledUpTo, lease.Owner);
             yield return record;
         }
     }
@@ -272,7 +272,7 @@ public sealed class LeasesView : TableView
     internal static UInt128 HashOf(KvLease lease) =>
         Hash128.Of(
         [
-            unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.IsOfOneKey ? 1UL : 0, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
+            unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.Kind, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
         ]);
 
     /// <summary>Reads a record: a lease, or the leader's if <paramref name="lease"/> is null.</summary>
@@ -289,25 +289,25 @@ public sealed class LeasesView : TableView
         long id = BinaryPrimitives.ReadInt64LittleEndian(record);
         long number = BinaryPrimitives.ReadInt64LittleEndian(record[8..]);
         long renewedMs = BinaryPrimitives.ReadInt64LittleEndian(record[16..]);
-        long isOfOneKey = BinaryPrimitives.ReadInt64LittleEndian(record[24..]);
+        long kind = BinaryPrimitives.ReadInt64LittleEndian(record[24..]);
         long settledUpTo = BinaryPrimitives.ReadInt64LittleEndian(record[32..]);
         long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
         if (id == 0)
         {
             leader = new LeaderSpan(number, renewedMs);
-            return number > 0 && renewedMs >= 0 && isOfOneKey == 0 && settledUpTo == 0 && owner == 0;
+            return number > 0 && renewedMs >= 0 && kind == 0 && settledUpTo == 0 && owner == 0;
         }
 
-        lease = new KvLease(id, number, renewedMs, isOfOneKey == 1) { SettledUpTo = settledUpTo, Owner = owner };
-        return KvLease.IsTtl(number) && renewedMs >= 0 && isOfOneKey is 0 or 1 && settledUpTo >= 0 && owner >= 0;
+        lease = new KvLease(id, number, renewedMs, kind == 1) { IsSession = kind == 2, SettledUpTo = settledUpTo, Owner = owner };
+        return KvLease.IsTtl(number) && renewedMs >= 0 && kind is >= 0 and <= 2 && settledUpTo >= 0 && owner >= 0;
     }
 
-    private static void Write(Span<byte> record, long id, long number, long renewedMs, long isOfOneKey, long settledUpTo, long owner)
+    private static void Write(Span<byte> record, long id, long number, long renewedMs, long kind, long settledUpTo, long owner)
     {
         BinaryPrimitives.WriteInt64LittleEndian(record, id);
         BinaryPrimitives.WriteInt64LittleEndian(record[8..], number);
         BinaryPrimitives.WriteInt64LittleEndian(record[16..], renewedMs);
-        BinaryPrimitives.WriteInt64LittleEndian(record[24..], isOfOneKey);
+        BinaryPrimitives.WriteInt64LittleEndian(record[24..], kind);
         BinaryPrimitives.WriteInt64LittleEndian(record[32..], settledUpTo);
         BinaryPrimitives.WriteInt64LittleEndian(record[40..], owner);
     }

@@ -126,7 +126,7 @@ public sealed class MixedCommandsTests
             LockClaim? claim = _store.Current.Table<LocksView>().All(name).LastOrDefault();
             ReadOnlyMemory<byte> command = _random.Next(16) switch
             {
-                0 => new GrantLeaseCommand(Coin() ? 0 : AnyId(), _random.Next(1000, 6000)).Encode(),
+                0 => new GrantLeaseCommand(Coin() ? 0 : AnyId(), _random.Next(1000, 6000), IsSession: Coin()).Encode(),
                 1 => new RenewLeasesCommand([Lease(), Lease()]).Encode(),
                 2 => new RevokeLeaseCommand(Lease()).Encode(),
                 3 or 4 => new AcquireLockCommand(name, Coin() ? "" : "w" + _random.Next(5), _random.Next(1000, 6000), _random.Next(4), Coin()).Encode(),

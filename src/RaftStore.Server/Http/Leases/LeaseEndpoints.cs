@@ -44,7 +44,7 @@ internal sealed class LeaseEndpoints(StoreService store, BodyReader bodies, Comm
             return malformed;
         }
 
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, OnceCommand.RememberedMs));
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, OnceCommand.RememberedMs, IsSession: true));
         return outcome.Problem ?? WriteTerms(context, outcome.Result);
     }
 
