@@ -50,10 +50,14 @@ public sealed class FailoverTests
             await paused.Http.JsonAsync("/v1/status") is { } status && status.GetProperty("role").GetString() == "follower");
     }
 
-    [Fact]
-    public async Task Majority_Stopped_OnlyStaleReadsWork()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Majority_Stopped_OnlyStaleReadsWork(bool hasUser)
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);
+        await cluster.HoldsAsync("the user is saved",
+            async () => !hasUser || (await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Put, "/v1/auth/users/ada", """{"roles":[]}""")).Status == 200);
         await cluster.PutAsync(cluster.Nodes[0], "k", "v");
         IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
         TestNode left = followers[0];
@@ -71,11 +75,12 @@ public sealed class FailoverTests
         Assert.NotEqual(Outcome.Done, read.Outcome);
         Assert.Equal((200, "v"), (stale.Status, stale.Value));
 
-        // After a start, it does not know whether the others have turned on the checks of rights.
+        // After a start, it does not know whether the others have turned on the checks of rights. That matters once there are users.
         left.Kill();
         left.Start();
-        await cluster.HoldsAsync("it reports its status", async () => await left.Http.JsonAsync("/v1/status") is not null);
-        Assert.Equal(503, (await left.Http.GetAsync("k", "stale")).Status);
+        await cluster.HoldsAsync("it looks for a leader in vain",
+            async () => (await left.Http.JsonAsync("/v1/status"))?.ToString().Contains("candidate", StringComparison.OrdinalIgnoreCase) == true);
+        Assert.Equal(hasUser, (await left.Http.GetAsync("k", "stale")).Outcome != Outcome.Done);
 
         foreach (TestNode node in cluster.Nodes.Where(node => node != left))
         {

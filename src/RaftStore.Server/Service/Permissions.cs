@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Tables;
+using RaftStore.Raft;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Service;
@@ -33,12 +34,12 @@ internal sealed class Permissions(NodeHost host)
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
     /// <summary>Checks a read of this node's own state, which may be old. After a start, the node must have heard from the others once. They may have turned
-    /// the checks on while it was away.</summary>
+    /// the checks on while it was away. If it finds no leader and knows of no user or token, it serves what it has, which was open to everybody.</summary>
     /// <returns>Null if its rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {
         _hasCaughtUp = _hasCaughtUp || host.Replica?.Status.FreshAsOfMs >= 0;
-        return _hasCaughtUp || Rules is { IsEnabled: true } ? null : new Problem(ProblemType.NotCaughtUp,
+        return _hasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true } ? null : new Problem(ProblemType.NotCaughtUp,
             "This node has not heard from the others since it started, so it does not know who may read. Ask another node, or try again.");
     }
 
@@ -63,4 +64,6 @@ internal sealed class Permissions(NodeHost host)
     public static Problem Refuse(bool isKnown) => isKnown
         ? new Problem(ProblemType.Forbidden, "You have no right to that. Ask somebody with the right 'auth' for a role that has it.")
         : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");
+
+    private bool IsAloneWithoutAccounts() => host.Replica?.Status.Role is RaftRole.PreCandidate or RaftRole.Candidate && Rules?.Accounts.Any() == false;
 }
