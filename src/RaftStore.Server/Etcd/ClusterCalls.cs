@@ -1,4 +1,3 @@
-using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Raft;
 using RaftStore.Server.Service;
@@ -29,7 +28,13 @@ internal sealed class ClusterCalls(NodeHost host, StoreService store, MemberServ
         string peer = ToAddress(request.PeerUrls);
         if (host.Members!.Members.Any(member => member.PeerAddress == peer))
         {
-            throw new RpcException(new Status(StatusCode.FailedPrecondition, "etcdserver: Peer URLs already exists"));
+            throw EtcdErrors.Precondition("Peer URLs already exists");
+        }
+
+        // Tools for etcd rely on this to add one member at a time.
+        if (request.IsLearner && ToMessages(host.Members).Any(member => member.IsLearner))
+        {
+            throw EtcdErrors.Precondition("too many learner members in cluster");
         }
 
         NewMember added = new(peer, peer, Client: null, PromotesItself: !request.IsLearner, Instance: 0);
@@ -55,16 +60,17 @@ internal sealed class ClusterCalls(NodeHost host, StoreService store, MemberServ
     public async Task<MembersResponse> PromoteAsync(EtcdCall call, MemberIdRequest request)
     {
         NodeId id = Find(request.Id);
-        return host.Members!.IsLearner(id)
-            ? ToResponse(Throw(await members.PromoteAsync(call.Service, id)))
-            : throw new RpcException(new Status(StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member"));
+        MemberOutcome outcome = host.Members!.IsLearner(id)
+            ? await members.PromoteAsync(call.Service, id) : throw EtcdErrors.Precondition("can only promote a learner member");
+        return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
+            ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader") : ToResponse(Throw(outcome));
     }
 
     private static Configuration Throw(in MemberOutcome outcome) => outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
 
     private static string ToAddress(List<string>? urls) =>
         urls is [var url, ..] && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer) && peer is { Port: > 0, Host.Length: > 0 }
-            ? peer.Authority : throw new RpcException(new Status(StatusCode.InvalidArgument, "etcdserver: given member URLs are invalid"));
+            ? peer.Authority : throw EtcdErrors.Invalid("given member URLs are invalid");
 
     private List<EtcdMember> ToMessages(Configuration configuration) => [.. configuration.Members.Select(member => ToMessage(configuration, member))];
 
