@@ -7,6 +7,7 @@
 #   start I [SETTING=VALUE...]  Starts it again on its old data.
 #   peerurl I                   Prints where member I listens for other members.
 #   join I URL                  Starts a member that was added with that URL.
+#   cut I J, mend I J           Cuts the link between two members; restores it.
 #   down                        Ends the cluster and removes its data.
 #
 # Exit code 3 means that RaftStore has no such setting. BASE_PORT (24600),
@@ -25,7 +26,8 @@ kill_member() {
   local pid
   pid=$(cat "$data/$1.pid" 2>/dev/null) || return 0
   kill -9 "$pid" 2>/dev/null || true
-  while kill -0 "$pid" 2>/dev/null; do sleep 0.01; done
+  # Its parent may take seconds to collect it. A zombie without other threads has closed its files.
+  while kill -0 "$pid" 2>/dev/null && ! grep -qsz 'zombie.*Threads:.1[^0-9]' "/proc/$pid/status"; do sleep 0.01; done
   rm -f "$data/$1.pid"
 }
 
@@ -57,7 +59,7 @@ write_flags() { # I FLAG...
   shift
   [[ " $* " != *" --tls-cert "* ]] || scheme=https
   printf '%s\n' --name "m$i" --data "$data/$i" --listen "$scheme://$(client "$i")" --peer-listen "$(peer "$i")" \
-    --heartbeat "$((election_ms / 10))ms" --election-timeout-lower "${election_ms}ms" "$@" >"$data/$i.flags"
+    --heartbeat "$((election_ms / 10))ms" --election-timeout-lower "${election_ms}ms" --enable-fault-injection "$@" >"$data/$i.flags"
 }
 
 wait_ready() { # I...
@@ -88,7 +90,9 @@ reset)
     auth-token-ttl=*) flags+=(--login-ttl "${setting#*=}s") ;;
     client-cert-auth=true) flags+=(--tls-client-auth required) ;;
     snapshot-count=* | experimental-snapshot-catchup-entries=*) flags+=(--snapshot-log-size 64KiB --kept-log-size 0) ;;
-    experimental-watch-progress-notify-interval=* | max-txn-ops=128) ;;
+    experimental-watch-progress-notify-interval=*) flags+=(--etcd-progress-interval "${setting#*=}") ;;
+    # RaftStore is like this anyway: it answers pings however often they come.
+    grpc-keepalive-min-time=* | max-txn-ops=128) ;;
     *) exit 3 ;;
     esac
   done
@@ -119,6 +123,10 @@ join)
   write_flags "$2" --join "http://$(client 0),http://$(client 1)"
   launch "$2"
   client "$2"
+  ;;
+cut | mend)
+  [[ $1 == cut ]] && drop=true || drop=false
+  ask "$2" /v1/faults -H 'Content-Type: application/json' -d "{\"to\":[\"m$3\"],\"from\":[\"m$3\"],\"drop\":$drop}" >/dev/null
   ;;
 down) kill_all ;;
 *)

@@ -52,6 +52,9 @@ public sealed class NodeStatus
     /// <summary>The bytes of live keys and values.</summary>
     public long? Bytes { get; init; }
 
+    /// <summary>How full the store is; null while the node has no state.</summary>
+    public NodeQuota? Quota { get; init; }
+
     /// <summary>False while the node's disk is full.</summary>
     public bool? HasLogSpace { get; init; }
 

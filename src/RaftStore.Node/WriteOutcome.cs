@@ -44,6 +44,9 @@ public enum RefusalReason
 
     /// <summary>The deadline passed.</summary>
     TimedOut,
+
+    /// <summary>The command is beyond the quota of the node that the client asked. The server decides this before the replica sees the command.</summary>
+    NodeQuota,
 }
 
 /// <summary>The outcome of a write.</summary>

@@ -37,10 +37,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
             throw EtcdErrors.IsLearner();
         }
 
-        if (WantsLeader(context) && host.Replica!.Status.Leader.IsNone)
-        {
-            throw EtcdErrors.NoLeader();
-        }
+        CheckLeader(context);
     }
 
     /// <summary>Runs a stream.</summary>
@@ -48,6 +45,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     /// <param name="answer">Serves it, until it is cancelled.</param>
     public async Task RunAsync(HttpContext context, EtcdCall call, Func<EtcdCall, Task> answer)
     {
+        CheckLeader(context);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, _stopping.Token);
         Task answering = answer(call with { Cancelled = end.Token });
         Task lost = WantsLeader(context) ? LoseLeaderAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
@@ -73,6 +71,14 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     }
 
     private static bool WantsLeader(HttpContext context) => context.Request.Headers.TryGetValue(LeaderHeader, out var wanted) && wanted == "true";
+
+    private void CheckLeader(HttpContext context)
+    {
+        if (WantsLeader(context) && host.Replica!.Status.Leader.IsNone)
+        {
+            throw EtcdErrors.NoLeader();
+        }
+    }
 
     private async Task LoseLeaderAsync(CancellationToken end)
     {

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
+using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Etcd;
 
@@ -13,13 +14,21 @@ internal sealed class CallMemory(long bytesMax)
 
     private static readonly TimeSpan WatchPause = TimeSpan.FromMilliseconds(50);
 
+    private static readonly TimeSpan PublicPatience = TimeSpan.FromSeconds(10);
+
+    private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
+
     private long _taken;
 
     /// <summary>For this process: an eighth of its memory.</summary>
     public static CallMemory OfProcess() => new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8);
 
+    /// <summary>Checks the length of a request that anybody may send.</summary>
+    public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
+
     /// <summary>Counts a request while it arrives.</summary>
-    public void Watch(HttpContext context)
+    /// <param name="isPublic">True if anybody may send it. Then it must be short and arrive soon, so that strangers take nothing of the shared memory.</param>
+    public void Watch(HttpContext context, bool isPublic = false)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } server)
         {
@@ -27,7 +36,7 @@ internal sealed class CallMemory(long bytesMax)
             server.MaxRequestBodySize = null;
         }
 
-        ArrivingRequest request = new(this, context.Request.BodyReader);
+        ArrivingRequest request = new(this, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicPatience) : null);
         context.Features.Set<IRequestBodyPipeFeature>(request);
         context.Response.RegisterForDispose(request);
     }
@@ -110,7 +119,9 @@ internal sealed class CallMemory(long bytesMax)
     }
 
     /// <summary>The body of a request, which counts what is held of it.</summary>
-    private sealed class ArrivingRequest(CallMemory memory, PipeReader body) : PipeReader, IRequestBodyPipeFeature, IDisposable
+    /// <param name="publicDeadline">Null unless anybody may send the request.</param>
+    private sealed class ArrivingRequest(CallMemory memory, PipeReader body, CancellationTokenSource? publicDeadline)
+        : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
         private long _taken;
 
@@ -118,7 +129,7 @@ internal sealed class CallMemory(long bytesMax)
 
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
         {
-            ReadResult read = await body.ReadAsync(cancellationToken);
+            ReadResult read = await body.ReadAsync(publicDeadline?.Token ?? cancellationToken);
             Hold(read.Buffer.Length);
             return read;
         }
@@ -138,13 +149,22 @@ internal sealed class CallMemory(long bytesMax)
 
         public override void Complete(Exception? exception = null) => body.Complete(exception);
 
-        public void Dispose() => memory.GiveBack(Interlocked.Exchange(ref _taken, 0));
+        public void Dispose()
+        {
+            publicDeadline?.Dispose();
+            memory.GiveBack(Interlocked.Exchange(ref _taken, 0));
+        }
 
         private void Hold(long bytes)
         {
             long more = bytes - _taken;
             if (more > 0 && bytes > FreeBytes)
             {
+                if (publicDeadline is not null)
+                {
+                    throw EtcdErrors.Of(TooLongForPublic);
+                }
+
                 memory.Take(more);
                 _taken = bytes;
             }

@@ -28,7 +28,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
 
         _methods =
         [
-            .. Data(host, store, _guard), .. Leases(host, store, settings), .. Members(host, store, membership, settings),
+            .. Data(host, store, _guard, settings), .. Leases(host, store, settings), .. Members(host, store, membership, settings),
             .. Maintenance(new MaintenanceCalls(host, store, membership), new SnapshotCall(host, backups)),
             .. Auth(new AuthCalls(host, auth, passwords)),
         ];
@@ -45,7 +45,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
     public IReadOnlyList<ApiRoute> Routes { get; }
 
     /// <summary>Called when a gRPC call begins to arrive.</summary>
-    public void Begin(HttpContext context) => _guard.Memory.Watch(context);
+    public void Begin(HttpContext context, ApiRoute route) => _guard.Memory.Watch(context, isPublic: route.Right == Right.None);
 
     /// <summary>From now on streams end: the process is about to.</summary>
     public void BeginStopping() => _guard.BeginStopping();
@@ -62,11 +62,12 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         }
     }
 
-    private static EtcdMethod[] Data(NodeHost host, StoreService store, CallGuard guard)
+    private static EtcdMethod[] Data(NodeHost host, StoreService store, CallGuard guard, ServerSettings settings)
     {
         KvCalls keys = new(host, store);
         TxnCalls transactions = new(host, store);
         QueueCalls queues = new(host, store, keys, transactions, guard.Stopping);
+        WatchCalls watches = new(host, store, guard.Memory, TimeSpan.FromMilliseconds(settings.EtcdProgressMs));
         return
         [
             new UnaryMethod<RangeRequest, RangeResponse>(EtcdMethods.Range, Right.Keys, keys.RangeAsync, "/kv/range"),
@@ -74,7 +75,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
             new UnaryMethod<DeleteRangeRequest, DeleteRangeResponse>(EtcdMethods.DeleteRange, Right.Keys, keys.DeleteRangeAsync, "/kv/deleterange"),
             new UnaryMethod<TxnRequest, TxnResponse>(EtcdMethods.Txn, Right.Keys, transactions.TxnAsync, "/kv/txn"),
             new UnaryMethod<CompactionRequest, CompactionResponse>(EtcdMethods.Compact, Right.Settings, keys.CompactAsync, "/kv/compaction"),
-            new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, Right.Keys, new WatchCalls(host, store, guard.Memory).WatchAsync, "/watch"),
+            new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, Right.Keys, watches.WatchAsync, "/watch"),
             new UnaryMethod<LockRequest, LockResponse>(EtcdMethods.Lock, Right.Keys, queues.LockAsync, "/lock/lock"),
             new UnaryMethod<UnlockRequest, HeaderResponse>(EtcdMethods.Unlock, Right.Keys, queues.UnlockAsync, "/lock/unlock"),
             new UnaryMethod<CampaignRequest, CampaignResponse>(EtcdMethods.Campaign, Right.Keys, queues.CampaignAsync, "/election/campaign"),
@@ -166,7 +167,8 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
 
     private static ValueTask<Problem?> HealthAsync(HttpContext context, NodeHost host)
     {
-        bool isHealthy = host.Replica is { View: { } view } replica && !replica.Status.Leader.IsNone && !QuotaAlarm.IsRaised(view);
+        // A store that is only nearly full is healthy: otherwise a load balancer would take out all nodes because of a warning.
+        bool isHealthy = host.Replica is { View.Limits.IsReadOnly: false, Status.Leader.IsNone: false };
         context.Response.StatusCode = isHealthy ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         WholeBody.WriteJson(context.Response, json => json.WriteString("health"u8, isHealthy ? "true"u8 : "false"u8));
         return ValueTask.FromResult<Problem?>(null);

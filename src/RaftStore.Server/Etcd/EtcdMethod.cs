@@ -25,7 +25,7 @@ internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
         {
             yield return new ApiRoute("etcd", path, "POST", Needs, right, (context, request) => HandleAsync(gateway, context, request))
             {
-                BodyLimit = gateway.BodyLimit,
+                BodyLimit = right == Right.None ? CallMemory.CheckPublicAsync : gateway.BodyLimit,
             };
         }
     }

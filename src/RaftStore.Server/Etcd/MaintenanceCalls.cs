@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Hashing;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Server.Service;
@@ -21,13 +22,13 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
     public Task<StatusResponse> StatusAsync(EtcdCall call, EmptyRequest request)
     {
         NodeStatus status = host.Replica!.Status;
-        KvView? view = host.Replica.View;
+        long size = PublicSize();
         return Task.FromResult(new StatusResponse
         {
             Header = host.Header(),
             Version = EtcdVersion,
-            DbSize = view?.UsedBytes ?? 0,
-            DbSizeInUse = view?.UsedBytes ?? 0,
+            DbSize = size,
+            DbSizeInUse = size,
             Leader = status.Leader.Value,
             RaftIndex = (ulong)status.CommitIndex,
             RaftTerm = (ulong)status.Term,
@@ -37,8 +38,8 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
         });
     }
 
-    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They end by themselves when the cause is gone, unless an operator or
-    /// <see cref="NodeQuota"/> has made the store read-only. As in etcd, the answer to a change names the alarm that it began or ended.</summary>
+    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They end by themselves when the cause is gone, unless an operator
+    /// or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the answer to a change names the alarm that it began or ended.</summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool isSet = request.Action == AlarmAction.Activate;
@@ -129,5 +130,10 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
     }
 
-    private bool IsFull() => host.Replica!.View is { } view && QuotaAlarm.IsRaised(view);
+    /// <summary>Anybody may ask for the size. So if rights are checked, it is rounded up to whole mebibytes, and tells nothing about single values.</summary>
+    private long PublicSize() => host.Replica!.View is not { } view ? 0
+        : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
+
+    /// <summary>The node's own quota does not count here, because it raises the alarm by making the store read-only.</summary>
+    private bool IsFull() => host.Replica!.View is { } view && QuotaUse.Of(view, ownBytes: 0).HasAlarm;
 }

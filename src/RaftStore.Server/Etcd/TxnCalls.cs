@@ -21,7 +21,7 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
             throw EtcdErrors.DuplicateKey();
         }
 
-        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction);
+        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request));
         return outcome.Problem is { } refused
             ? throw EtcdErrors.Of(refused)
             : ToResponse(request, outcome.Result) with { Header = host.HeaderAt(outcome.Result.Revision) };
@@ -33,6 +33,14 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
         Deleted = result.Deleted,
         PrevKvs = result.Previous is { } one ? [one.ToMessage()] : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())],
     };
+
+    /// <summary>True if it has operations, and all are reads that may be stale. etcd also lets bare comparisons be stale, but nobody asked for that.</summary>
+    private static bool IsSerializable(TxnRequest request)
+    {
+        return (request.Success is [_, ..] || request.Failure is [_, ..]) && AreStaleReads(request.Success) && AreStaleReads(request.Failure);
+
+        static bool AreStaleReads(List<RequestOp>? branch) => branch?.TrueForAll(operation => operation.RequestRange is { Serializable: true }) != false;
+    }
 
     private static KvTransaction ToTransaction(TxnRequest request)
     {

@@ -8,14 +8,13 @@ using RaftStore.Server.Watches;
 namespace RaftStore.Server.Etcd;
 
 /// <summary>A client's stream of watches. Each watch reads its changes in a task of its own, and they take turns to send.</summary>
-internal sealed class WatchSession(NodeHost host, StoreService store, EtcdCall call, CallMemory memory, IServerStreamWriter<WatchResponse> answers)
+/// <param name="progressInterval">How long a watch that asked for news of its progress may be silent.</param>
+internal sealed class WatchSession(
+    NodeHost host, StoreService store, EtcdCall call, CallMemory memory, TimeSpan progressInterval, IServerStreamWriter<WatchResponse> answers)
     : IAsyncDisposable
 {
     /// <summary>The id in answers that concern no watch, or all of them.</summary>
     private const long NoWatch = -1;
-
-    /// <summary>How long a watch that asked for news of its progress may be silent.</summary>
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>How many bytes of keys and values from history are in one answer, unless one revision has more.</summary>
     private const long HistoryBytesMax = 16 << 20;
@@ -171,7 +170,7 @@ internal sealed class WatchSession(NodeHost host, StoreService store, EtcdCall c
             while (watch.Stream.ResumeAt == 0)
             {
                 messages.Clear();
-                await watch.Stream.ReadAsync(messages, watch.Request.ProgressNotify ? ProgressInterval : LongTime, watch.Ended);
+                await watch.Stream.ReadAsync(messages, watch.Request.ProgressNotify ? progressInterval : LongTime, watch.Ended);
                 long revision = watch.Stream.Revision;
                 if (messages.Count > 0)
                 {

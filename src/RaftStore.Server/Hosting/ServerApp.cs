@@ -1,5 +1,6 @@
 using System.Text;
 using System.Threading.RateLimiting;
+using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -93,6 +94,9 @@ internal static class ServerApp
         builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
         builder.Services.AddSingleton<HttpApi>();
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = KvCommand.ValueBytesMax + MessageRoomBytes);
+
+        // Our limits count the bytes that arrive, and a compressed message can grow a thousandfold.
+        builder.Services.PostConfigure<GrpcServiceOptions>(grpc => grpc.CompressionProviders.Clear());
         builder.Services.AddHostedService<NodeHostService>();
         builder.Services.AddHostedService(services => services.GetRequiredService<NodeQuota>());
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs)
@@ -130,6 +134,7 @@ internal static class ServerApp
 
         // Kestrel's errors concern single connections: each client that is cut off would fill a page of the log.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
+        builder.Logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 
         // It would log each refused call.
         builder.Logging.AddFilter("Grpc", LogLevel.Critical);

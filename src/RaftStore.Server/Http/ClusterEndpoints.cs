@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using RaftStore.Kv;
+using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Server.Security;
@@ -66,7 +67,7 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         }
 
         common.Apply(context.Response, view?.Revision ?? 0);
-        WholeBody.WriteJson(context.Response, json => WriteStatus(json, status, view, hash));
+        WholeBody.WriteJson(context.Response, json => WriteStatus(json, status, view, hash, request.Call.Caller));
         return null;
     }
 
@@ -165,7 +166,32 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         json.WriteEndArray();
     }
 
-    private void WriteStatus(Utf8JsonWriter json, NodeStatus status, KvView? view, StateHash? hash)
+    private void WriteStore(Utf8JsonWriter json, KvView view, Caller caller)
+    {
+        // Exact totals would tell when a key of somebody else is created, and how long its value is.
+        bool showsTotals = Permissions.Check(new ServiceCall(caller, Right.Metrics), view.Table<AuthView>()) is null;
+        json.WriteNumber("revision"u8, view.Revision);
+        json.WriteNumber("compactedRevision"u8, view.CompactedRevision);
+        if (showsTotals)
+        {
+            json.WriteNumber("keys"u8, view.KeyCount);
+            json.WriteNumber("bytes"u8, view.StoredBytes);
+        }
+
+        QuotaUse quota = QuotaUse.Of(view, settings.QuotaBytes);
+        json.WriteStartObject("quota"u8);
+        if (showsTotals)
+        {
+            json.WriteNumber("usedBytes"u8, quota.UsedBytes);
+        }
+
+        json.WriteNumber("limitBytes"u8, quota.LimitBytes);
+        json.WriteBoolean("alarm"u8, quota.HasAlarm);
+        json.WriteBoolean("readOnly"u8, quota.IsReadOnly);
+        json.WriteEndObject();
+    }
+
+    private void WriteStatus(Utf8JsonWriter json, NodeStatus status, KvView? view, StateHash? hash, Caller caller)
     {
         json.WriteString("id"u8, status.Id.ToString());
         json.WriteString("name"u8, settings.Name);
@@ -181,15 +207,7 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         json.WriteNumber("snapshotIndex"u8, status.SnapshotIndex);
         if (view is not null)
         {
-            json.WriteNumber("revision"u8, view.Revision);
-            json.WriteNumber("compactedRevision"u8, view.CompactedRevision);
-            json.WriteNumber("keys"u8, view.KeyCount);
-            json.WriteNumber("bytes"u8, view.StoredBytes);
-            json.WriteStartObject("quota"u8);
-            json.WriteNumber("usedBytes"u8, view.UsedBytes);
-            json.WriteNumber("limitBytes"u8, view.Limits.QuotaBytes);
-            json.WriteBoolean("alarm"u8, QuotaAlarm.IsRaised(view));
-            json.WriteEndObject();
+            WriteStore(json, view, caller);
         }
 
         json.WriteNumber("uptimeMs"u8, Environment.TickCount64 - _startedMs);

@@ -32,12 +32,12 @@ internal sealed class FaultsEndpoint(NodeHost host, BodyReader bodies, CommonHea
                 return unread;
             }
 
-            if ((FaultsJson.Parse(body.Bytes, out FaultChange change) ?? CheckPeers(change)) is { } refused)
+            if ((FaultsJson.Parse(body.Bytes, out FaultChange change) ?? CheckPeers(ByName(change))) is { } refused)
             {
                 return refused;
             }
 
-            plan = faults.Change(before => before.With(change));
+            plan = faults.Change(before => before.With(ByName(change)));
         }
         else if (HttpMethods.IsDelete(method))
         {
@@ -49,6 +49,12 @@ internal sealed class FaultsEndpoint(NodeHost host, BodyReader bodies, CommonHea
         WholeBody.Write(context.Response, MediaTypes.Json, answer);
         return null;
     }
+
+    /// <summary>Replaces the ids of members by their names.</summary>
+    private FaultChange ByName(FaultChange change) => change with { To = [.. change.To.Select(NameOf)], From = [.. change.From.Select(NameOf)] };
+
+    private string NameOf(string peer) => host.Members?.Members is { } members && members.All(member => member.Name != peer)
+        && members.FirstOrDefault(member => member.Id.ToString() == peer) is { } found ? found.Name : peer;
 
     private Problem? CheckPeers(FaultChange change)
     {

@@ -96,7 +96,7 @@ internal sealed class HttpApi : IDisposable
         ];
         _routes = new RouteTable(rows, new ApiRoute("other", "", "", Needs.Nothing, Right.None, RefuseUnknown) { IsUnlimited = true });
         _metrics = new HttpMetrics([.. _routes.All]);
-        _metricsEndpoint = new MetricsEndpoint(host, _metrics, access, _common);
+        _metricsEndpoint = new MetricsEndpoint(host, _metrics, access, _common, settings);
     }
 
     /// <summary>All routes. To add one, add a row here and a file that answers it.</summary>
@@ -105,10 +105,11 @@ internal sealed class HttpApi : IDisposable
     /// <summary>Makes the middleware that all requests pass.</summary>
     /// <param name="next">Answers those whose route has no handler here.</param>
     public RequestDelegate Before(RequestDelegate next) => new RequestPipeline(
-        context =>
+        async (context, request) =>
         {
-            _etcd.Begin(context);
-            return next(context);
+            _etcd.Begin(context, request.Route);
+            await next(context);
+            return null;
         },
         _routes,
         _gate,

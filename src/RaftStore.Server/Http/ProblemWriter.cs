@@ -8,9 +8,6 @@ namespace RaftStore.Server.Http;
 /// <summary>Writes error answers as <c>application/problem+json</c> (RFC 9457). For a write, <c>outcome</c> says whether it was applied.</summary>
 internal static class ProblemWriter
 {
-    /// <summary>How long a client should wait after 429 or 503, in seconds.</summary>
-    private const string RetryAfterSeconds = "1";
-
     private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new(["Bearer realm=\"raftstore\"", "Basic realm=\"raftstore\""]);
 
     private static readonly JsonWriterOptions Options = new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
@@ -20,7 +17,7 @@ internal static class ProblemWriter
     public static void Write(HttpContext context, Problem problem, string? leader)
     {
         HttpResponse response = context.Response;
-        if (GuardHeaders.IsRepeatable(context.Request) && (problem.Type.Status is 429 or 503 || problem.Type == ProblemType.DiskFull))
+        if (GuardHeaders.IsRepeatable(context.Request) && (problem.Type.Status is 429 or 503 || problem.Type == ProblemType.DiskFull || problem.IsOfThisNode))
         {
             // This try did not reach the log, which knows whether an earlier one with the same key was applied.
             problem = problem with { IsOutcomeUnknown = true };
@@ -37,7 +34,7 @@ internal static class ProblemWriter
 
         if (problem.Type.Status is 429 or 503)
         {
-            response.Headers.RetryAfter = RetryAfterSeconds;
+            response.Headers.RetryAfter = problem.RetryAfterSeconds.ToString(CultureInfo.InvariantCulture);
         }
 
         if (problem.Type == ProblemType.Unauthenticated)

@@ -30,7 +30,7 @@ internal sealed class RequestPipeline
     /// <param name="metrics">Counts requests.</param>
     /// <param name="failures">Writes errors.</param>
     public RequestPipeline(
-        RequestDelegate next, RouteTable routes, RequestGate gate, AccessControl access, LeaderRedirect redirect, HttpMetrics metrics, FailedRequests failures)
+        ApiHandler next, RouteTable routes, RequestGate gate, AccessControl access, LeaderRedirect redirect, HttpMetrics metrics, FailedRequests failures)
     {
         _routes = routes;
         _gate = gate;
@@ -38,11 +38,7 @@ internal sealed class RequestPipeline
         _redirect = redirect;
         _metrics = metrics;
         _failures = failures;
-        _passOn = async (context, _) =>
-        {
-            await next(context);
-            return null;
-        };
+        _passOn = next;
     }
 
     /// <summary>Answers one request.</summary>
@@ -68,6 +64,10 @@ internal sealed class RequestPipeline
                 Visitor visitor = await _access.AdmitAsync(context, target, route);
                 audit = visitor.Audit;
                 problem = visitor.Problem ?? await HandleAsync(context, target, route, visitor);
+            }
+            else if (problem.Type.Status < StatusCodes.Status500InternalServerError)
+            {
+                _access.CountStranger(context);
             }
 
             if (problem is not null)

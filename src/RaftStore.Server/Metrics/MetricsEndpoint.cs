@@ -6,12 +6,13 @@ using RaftStore.Raft;
 using RaftStore.Server.Http;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Security;
+using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Metrics;
 
 /// <summary><c>/metrics</c>. Names and labels are listed in <c>docs/http-api.md</c>.</summary>
-internal sealed class MetricsEndpoint(NodeHost host, HttpMetrics http, AccessControl access, CommonHeaders common)
+internal sealed class MetricsEndpoint(NodeHost host, HttpMetrics http, AccessControl access, CommonHeaders common, ServerSettings settings)
 {
     /// <summary>Answers a scrape.</summary>
     public void Write(HttpContext context)
@@ -27,7 +28,7 @@ internal sealed class MetricsEndpoint(NodeHost host, HttpMetrics http, AccessCon
             WriteWork(text, replica.Counters);
             if (replica.View is { } view)
             {
-                WriteStore(text, view);
+                WriteStore(text, view, QuotaUse.Of(view, settings.QuotaBytes));
             }
 
             text.CommonLabels = "";
@@ -117,14 +118,15 @@ internal sealed class MetricsEndpoint(NodeHost host, HttpMetrics http, AccessCon
         text.Single("raftstore_node_frames_refused_total", "counter", "Frames that were malformed or not from a member.", counters.FramesRefused);
     }
 
-    private static void WriteStore(PrometheusText text, KvView view)
+    private static void WriteStore(PrometheusText text, KvView view, QuotaUse quota)
     {
         text.Single("raftstore_store_revision", "gauge", "The store's revision.", view.Revision);
         text.Single("raftstore_store_compacted_revision", "gauge", "The oldest revision that can be read.", view.CompactedRevision);
         text.Single("raftstore_store_keys", "gauge", "Live keys.", view.KeyCount);
         text.Single("raftstore_store_bytes", "gauge", "Bytes of keys and values, old versions included.", view.StoredBytes);
         text.Single("raftstore_quota_used_bytes", "gauge", "What counts towards the quota.", view.UsedBytes);
-        text.Single("raftstore_quota_limit_bytes", "gauge", "The quota. When it is reached, puts are refused.", view.Limits.QuotaBytes);
+        text.Single("raftstore_quota_limit_bytes", "gauge", "The quota. When it is reached, puts are refused.", quota.LimitBytes);
+        text.Single("raftstore_quota_alarm", "gauge", "1 if the store is nearly full, or read-only.", quota.HasAlarm ? 1 : 0);
         text.Single("raftstore_store_cluster_time_seconds", "gauge", "Cluster time of the last applied entry.", view.ClusterTimeMs / 1e3);
     }
 

@@ -1,3 +1,5 @@
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Kv;
 using RaftStore.Server.Etcd;
 using RaftStore.Server.Hosting;
@@ -27,6 +29,11 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
     public async ValueTask<Visitor> AdmitAsync(HttpContext context, RequestTarget target, ApiRoute route)
     {
         (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, route.Right);
+        if (!caller.IsKnown)
+        {
+            CountStranger(context);
+        }
+
         Problem? tooMuch = IsLimited(route) ? limits.TakeRequest(ClientOf(context, caller)) : null;
         problem = tooMuch ?? problem ?? permissions.Check(new ServiceCall(caller, route.Right));
         if (log is null || route.IsUnlimited)
@@ -44,6 +51,18 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
         AuditEntry entry = new(log, action, caller.Name, caller.From?.ToString());
         entry.NoteAbout(caller.Claimed);
         return new Visitor(caller, entry, problem);
+    }
+
+    /// <summary>Counts a request whose sender is not known. If rights are checked, a flood of HTTP/2 streams closes its connection: refusing them would not
+    /// free their memory.</summary>
+    public void CountStranger(HttpContext context)
+    {
+        if (HttpProtocol.IsHttp2(context.Request.Protocol) && permissions.Rules is { IsEnabled: true }
+            && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
+            && !limits.TakeStrangerStream(ClientId.OfAddress(context.Connection.RemoteIpAddress)))
+        {
+            context.Features.Get<IConnectionLifetimeFeature>()?.Abort();
+        }
     }
 
     /// <summary>Health checks and administration get through whatever else a client does. The lowest bits of <see cref="Right"/> are those of

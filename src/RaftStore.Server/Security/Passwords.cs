@@ -85,7 +85,7 @@ internal sealed class Passwords : IDisposable
         using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
         if (!mayTryAny.IsAcquired)
         {
-            return new Problem(ProblemType.RateLimited, $"There were {AddressFailuresMax} wrong passwords from your address in a minute. Wait for a minute.");
+            return MustWait($"There were {AddressFailuresMax} wrong passwords from your address in a minute.");
         }
 
         if (!AuthRecord.IsName(user))
@@ -96,7 +96,7 @@ internal sealed class Passwords : IDisposable
         using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
         if (!mayTry.IsAcquired)
         {
-            return new Problem(ProblemType.RateLimited, $"There were {FailuresMax} wrong passwords in a minute. Wait for a minute.");
+            return MustWait($"There were {FailuresMax} wrong passwords in a minute.");
         }
 
         using RateLimitLease place = _addressTurns.AttemptAcquire(address);
@@ -138,4 +138,6 @@ internal sealed class Passwords : IDisposable
 
     private UInt128 DigestOf(string user, string password) =>
         new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes($"{user}\0{password}"))).Value;
+
+    private static Problem MustWait(string why) => new(ProblemType.RateLimited, why + " Wait for a minute.") { RetryAfterSeconds = 60 };
 }

@@ -178,7 +178,7 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
             .Concat(change.Puts.OfType<AuthAccount>());
         return !change.IsEnabled || users.Any(CanChangeEverything) ? null : new Problem(ProblemType.AuthConflict,
             "While rights are checked, a user with the role 'root' must be able to get in: with a password, or with a certificate if --tls-client-ca is given. "
-            + "Otherwise nobody could change anything any more.");
+            + "Add one with 'kvctl user add NAME --role root'.");
     }
 
     private bool CanChangeEverything(AuthAccount user) =>

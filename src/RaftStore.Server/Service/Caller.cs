@@ -1,5 +1,6 @@
 using System.Net;
 using RaftStore.Kv;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Server.Service;
 
@@ -23,4 +24,11 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
 
     /// <summary>True if they have an account.</summary>
     public bool IsKnown => Account != 0;
+
+    /// <summary>True if their token has ended since they showed it.</summary>
+    public bool HasExpired => ExpiresMs > 0 && ExpiresMs <= TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>Their rights now, for a stream that they opened earlier. A new password ends what was begun with the old one.</summary>
+    public AccountRights RightsBy(AuthView rules) =>
+        HasExpired || (rules.IsEnabled && rules.Find(Account)?.SecretRevision != SecretRevision) ? AccountRights.Nobody : rules.RightsOf(Account);
 }

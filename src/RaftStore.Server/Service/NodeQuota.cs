@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Node;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 
@@ -17,23 +18,26 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
 
     /// <summary>Checks <see cref="IsExceeded"/> again on the newest state, since somebody may just have made room, and makes a full store read-only.</summary>
-    /// <returns>True if the bytes certainly do not fit.</returns>
+    /// <returns>True if this node must refuse the bytes. False if they may fit, or if the store is read-only: then the state machine decides, which knows
+    /// the branch that a transaction takes, and whether a write is a repetition.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
-        if (await host.Replica!.ConfirmReadAsync(DeadlineMs) != Node.RefusalReason.None || !IsExceeded(moreBytes))
+        Replica replica = host.Replica!;
+        if (await replica.ConfirmReadAsync(DeadlineMs) != RefusalReason.None || !IsExceeded(moreBytes)
+            || replica.View is not { Limits.IsReadOnly: false } view)
         {
             return false;
         }
 
         // One value that is far too long must not stop everybody's writes.
-        if (host.Replica.View is { Limits.IsReadOnly: false } view && QuotaAlarm.IsNearlyFull(view.UsedBytes, settings.QuotaBytes))
+        if (!new QuotaUse(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {
-            StartupLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
-            ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
-            await host.Replica.WriteAsync(ActingCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs);
+            return true;
         }
 
-        return true;
+        StartupLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
+        ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
+        return (await replica.WriteAsync(ActingCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
     }
 
     /// <inheritdoc/>

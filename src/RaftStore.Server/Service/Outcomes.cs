@@ -53,8 +53,8 @@ internal static class Outcomes
         KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
             "This touches more keys than one request may (setting rangeKeysMax), or the answer of the transaction is longer than 16 MiB. Do it in parts."),
         KvStatus.QuotaReached => new Problem(ProblemType.QuotaReached,
-            "The store is full (setting quotaBytes, or a node's --quota), or read-only (setting readOnly). Delete keys, which still works, or raise the "
-            + "quota. Deleted data counts until its history is compacted."),
+            "The store is full or read-only. If it is full, delete keys and compact, or raise the setting quotaBytes. If it is read-only, run "
+            + "'kvctl settings set readOnly=0'."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,
             "The key or the value is longer than the cluster allows (settings keyBytesMax and valueBytesMax)."),
         KvStatus.AlreadyCompacted => new Problem(ProblemType.Compacted,
@@ -101,6 +101,8 @@ internal static class Outcomes
             "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again."),
         RefusalReason.Overloaded => new Problem(ProblemType.Overloaded,
             "Too many requests are waiting, or the leader is about to hand over. Slow down, and try again later."),
+        RefusalReason.NodeQuota =>
+            new Problem(ProblemType.QuotaReached, "This does not fit into the node's --quota. Delete keys and compact, or raise it.") { IsOfThisNode = true },
         RefusalReason.DiskFull => new Problem(ProblemType.DiskFull,
             "Too few members have disk space for a put. Delete keys and compact, or free space on the disks that kvctl status shows as full."),
         RefusalReason.LowOnMemory => new Problem(ProblemType.Overloaded,

@@ -21,6 +21,12 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>True if an earlier try of the same write may have been applied.</summary>
     public bool IsOutcomeUnknown { get; init; }
 
+    /// <summary>True if the node refused a write by itself, with an error that usually comes from the state machine.</summary>
+    public bool IsOfThisNode { get; init; }
+
+    /// <summary>For 429 and 503: how long the client should wait.</summary>
+    public int RetryAfterSeconds { get; init; } = 1;
+
     /// <summary>For a caller who has not shown who they are: true if they have shown a token that is not valid.</summary>
     public bool IsTokenInvalid { get; init; }
 

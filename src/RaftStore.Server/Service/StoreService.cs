@@ -64,7 +64,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         where TCommand : IKvCommand, allows ref struct
     {
         return Check(command) is { } refused
-            ? new PendingChange(default, refused) : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes, resumeOn), audit: call.Audit);
+            ? new PendingChange(default, refused)
+            : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes > 0, resumeOn), audit: call.Audit);
     }
 
     /// <summary>Counts a lease's time to live from now on.</summary>
@@ -85,8 +86,9 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     public bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
         || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.RightsOf(caller.Account));
 
-    /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a linearizable read, without an entry in the log.</summary>
-    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction)
+    /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log.</summary>
+    /// <param name="isStale">True if such a read need not be linearizable.</param>
+    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false)
     {
         if (Check(transaction) is { } refused)
         {
@@ -106,10 +108,10 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
-            return await new PendingChange(ProposeAsync(call, command, transaction.ValueBytes, ResumeOn.ThreadPool), audit: call.Audit);
+            return await new PendingChange(ProposeAsync(call, command, transaction.ValueBytes > 0, ResumeOn.ThreadPool), audit: call.Audit);
         }
 
-        ReadOutcome read = await ReadAsync(call, default);
+        ReadOutcome read = await ReadAsync(call, new ReadTerms(IsStale: isStale));
         if (read.Problem is not null)
         {
             return new ChangeOutcome(default, read.Problem);
@@ -142,10 +144,11 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             return (null, read.Problem);
         }
 
-        if (!view.MayRead(query.Keys))
+        AccountRights rights = call.Caller.RightsBy(view.Table<AuthView>());
+        if (!view.MayRead(query.Keys) || !rights.IsKnown)
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);
-            view.Demand(query.Keys);
+            throw new AccessDeniedException(rights.IsKnown);
         }
 
         call.Audit?.Write("ok");
@@ -206,14 +209,13 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             : new Problem(ProblemType.InvalidKey, $"A key has 1 to {KvCommand.KeyBytesMax} bytes.");
     }
 
-    /// <summary>Proposes a command, unless its value is beyond this node's quota. One with an idempotency key may have been applied already, so only the state
-    /// machine can refuse it.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, int valueBytes, ResumeOn resumeOn) =>
-        valueBytes > 0 && quota.IsExceeded(valueBytes) && call.Guard?.OnceKey is null && MayPropose(call.Caller, command)
-            ? ProposeIfRoomAsync(call, command, valueBytes) : ProposeAsync(call, command, resumeOn);
+    /// <summary>Proposes a command, unless it has values and is beyond this node's quota.</summary>
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
+        hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
+            ? ProposeIfRoomAsync(call, command) : ProposeAsync(call, command, resumeOn);
 
-    private async ValueTask<WriteOutcome> ProposeIfRoomAsync(ServiceCall call, ReadOnlyMemory<byte> command, int valueBytes) =>
-        await quota.EnforceAsync(valueBytes) ? Refused(KvStatus.QuotaReached) : await ProposeAsync(call, command, ResumeOn.ThreadPool);
+    private async ValueTask<WriteOutcome> ProposeIfRoomAsync(ServiceCall call, ReadOnlyMemory<byte> command) => await quota.EnforceAsync(command.Length)
+        ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default) : await ProposeAsync(call, command, ResumeOn.ThreadPool);
 
     /// <summary>Proposes a command for a caller. The state machine checks their rights when it applies the command.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ResumeOn resumeOn)
@@ -240,11 +242,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
         return unsure != RefusalReason.None ? new WriteOutcome(WriteCertainty.NotApplied, unsure, default)
             : MayPropose(call.Caller, command) ? await Replica.WriteAsync(acting, DeadlineOf(call))
-            : Refused(KvStatus.Forbidden);
+            : new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(KvStatus.Forbidden, View?.Revision ?? 0, 0, 0, null));
     }
-
-    /// <summary>An outcome as if the state machine had refused the command.</summary>
-    private WriteOutcome Refused(KvStatus why) => new(WriteCertainty.Applied, RefusalReason.None, new KvResult(why, View?.Revision ?? 0, 0, 0, null));
 
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
         permissions.Rules is not { } rules || KvCommand.IsAllowed(command.Span, rules.RightsOf(caller.Account));

@@ -25,6 +25,7 @@ internal sealed class CommandLineParser
         ["--heartbeat-interval"] = "--heartbeat",
         ["--election-timeout"] = "--election-timeout-lower",
         ["--quota-backend-bytes"] = "--quota",
+        ["--experimental-watch-progress-notify-interval"] = "--etcd-progress-interval",
     };
 
     private readonly RootCommand _root;

@@ -70,6 +70,9 @@ public sealed record ServerSettings
     /// <summary><c>--kept-log-size</c>: bytes of log kept after a snapshot, for members that are behind.</summary>
     public long KeptLogBytes { get; init; } = 1L << 30;
 
+    /// <summary><c>--etcd-progress-interval</c>, in milliseconds.</summary>
+    public int EtcdProgressMs { get; init; } = 2000;
+
     /// <summary><c>--quota</c>: the largest store that this node can hold, in bytes; 0 if only the cluster's quota applies.</summary>
     public long QuotaBytes { get; init; }
 

@@ -92,6 +92,7 @@ internal static class SettingsLoader
             PeerTls = peerTls,
             JoinToken = reader.FileText("join-token-file"),
             Audit = AuditSettings.Read(reader),
+            EtcdProgressMs = reader.DurationMs("etcd-progress-interval", 2000, 100, 60 * 60 * 1000),
             LoginMs = reader.DurationMs("login-ttl", 12 * 60 * 60 * 1000, 1000, 500 * 60 * 60 * 1000),
             IsInsecure = insecure && !(peerListen.IsLoopback && Array.TrueForAll(listen, url => url.Endpoint.IsLoopback)),
         };

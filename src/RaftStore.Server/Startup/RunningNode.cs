@@ -25,18 +25,18 @@ internal sealed class RunningNode : IDisposable
     private readonly string _directory;
 
     private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, Surroundings surroundings,
-        string directory, Action<string> onRemoved)
+        ServerSettings settings, Action<string> onRemoved)
     {
         Identity = identity;
         Replica = replica;
         Transport = transport;
         _runtime = runtime;
         _log = log;
-        _watch = new StatusLogger(replica, transport.NameOf, directory, surroundings.Log, onRemoved);
+        _watch = new StatusLogger(replica, transport.NameOf, settings, surroundings.Log, onRemoved);
         Memory = new MemoryMonitor(replica, surroundings.Log);
         _own = new OwnAddresses(replica, surroundings.Clock, transport.Self, surroundings.Log);
         _faults = surroundings.Faults;
-        _directory = directory;
+        _directory = settings.DataPath;
     }
 
     /// <summary>The node's identity.</summary>
@@ -83,7 +83,7 @@ internal sealed class RunningNode : IDisposable
             Volatile.Write(ref started, replica);
             NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients);
             faults?.Drive(runtime);
-            RunningNode running = new(identity, replica, transport, runtime, recovered.Log, surroundings, settings.DataPath, onRemoved);
+            RunningNode running = new(identity, replica, transport, runtime, recovered.Log, surroundings, settings, onRemoved);
             runtime.Start();
             transport.Start(new PeerEvents(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved),
                 replica.Status.Configuration);

@@ -90,7 +90,7 @@ internal static partial class StartupLog
 
     [LoggerMessage(2340, LogLevel.Warning,
         "The store is nearly full: it uses {UsedBytes} bytes of a quota of {LimitBytes}. Then puts are refused. Delete keys and compact, or raise the quota "
-        + "with kvctl settings (applied index {AppliedIndex})")]
+        + "with kvctl settings or --quota (applied index {AppliedIndex})")]
     public static partial void QuotaNearlyReached(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
 
     [LoggerMessage(2341, LogLevel.Information,

@@ -1,5 +1,6 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Startup;
 
@@ -23,17 +24,17 @@ internal sealed class StatusLogger : IDisposable
     /// <summary>Starts polling.</summary>
     /// <param name="replica">The node to watch.</param>
     /// <param name="nameOf">The node's name as its connections know it, or null. A new leader may not be in this node's configuration yet.</param>
-    /// <param name="directory">The data directory.</param>
+    /// <param name="settings">The server's settings.</param>
     /// <param name="log">Where to log.</param>
     /// <param name="onRemoved">Called when the cluster has removed this node, with the source of the news.</param>
-    public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, string directory, ILogger log, Action<string> onRemoved)
+    public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
     {
         _replica = replica;
         _nameOf = nameOf;
-        _directory = directory;
+        _directory = settings.DataPath;
         _log = log;
         _onRemoved = onRemoved;
-        _quota = new QuotaAlarm(log);
+        _quota = new QuotaAlarm(log, settings.QuotaBytes);
         _seen = replica.Status;
         _leaderNews = new LeaderNews(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)

@@ -163,7 +163,7 @@ internal sealed class WatchStream : IDisposable
     /// <param name="view">A state at least as new as the changes to return; null if the node has none now.</param>
     private void CheckRights(KvView? view)
     {
-        if (_caller.ExpiresMs > 0 && _caller.ExpiresMs <= TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds())
+        if (_caller.HasExpired)
         {
             throw new AccessDeniedException(isKnown: false);
         }
@@ -173,9 +173,7 @@ internal sealed class WatchStream : IDisposable
             return;
         }
 
-        // A new password ends what was begun with the old one.
-        bool isStillTheirs = !rules.IsEnabled || rules.Find(_caller.Account)?.SecretRevision == _caller.SecretRevision;
-        AccountRights rights = isStillTheirs ? rules.RightsOf(_caller.Account) : AccountRights.Nobody;
+        AccountRights rights = _caller.RightsBy(rules);
         if (!rights.MayRead(Query.Keys))
         {
             throw new AccessDeniedException(rights.IsKnown);

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Security.Cryptography;
 
 namespace RaftStore.Storage;
 
@@ -7,6 +8,9 @@ namespace RaftStore.Storage;
 /// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all before</code></remarks>
 public static class EmbeddedSnapshot
 {
+    /// <summary>The magic number of etcd's database, at offset 16.</summary>
+    public const uint DatabaseMagic = 0xED0CDAED;
+
     private const int UnitBytes = 512;
     private const int EndBytes = 2 * sizeof(long);
     private const ulong Magic = 0x31444150_50414E53;
@@ -19,6 +23,27 @@ public static class EmbeddedSnapshot
         BinaryPrimitives.WriteInt64LittleEndian(padding.AsSpan(padding.Length - EndBytes), snapshotBytes);
         BinaryPrimitives.WriteUInt64LittleEndian(padding.AsSpan(padding.Length - sizeof(ulong)), Magic);
         return padding;
+    }
+
+    /// <summary>True if etcd's client has saved the file, and its SHA-256 is wrong. The snapshot inside has its own checksums, and may be intact.</summary>
+    /// <exception cref="StorageIoException">The file cannot be read.</exception>
+    public static bool IsWrapperDamaged(IFileSystem files, string path)
+    {
+        using IFile file = files.Open(path, FileOpenMode.Read);
+        if (Find(file).End == file.LengthBytes)
+        {
+            return false;
+        }
+
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        byte[] piece = new byte[SnapshotFormat.BlockBytesMax];
+        long hashAt = file.LengthBytes - SnapshotFormat.HashBytes;
+        for (long offset = 0; offset < hashAt; offset += piece.Length)
+        {
+            hash.AppendData(piece, 0, file.Read(offset, piece.AsSpan(0, (int)Math.Min(piece.Length, hashAt - offset))));
+        }
+
+        return !piece.AsSpan(0, file.Read(hashAt, piece)).SequenceEqual(hash.GetHashAndReset());
     }
 
     /// <summary>Where the snapshot is in a file: all of it, unless etcd's client has saved it.</summary>

@@ -58,6 +58,7 @@ internal static class EtcdImportCommand
                 await renewing;
             }
 
+            session.Note("users and roles are not copied: if etcd has any, create them here too");
             session.Note("comparing both stores; press Ctrl-C again to stop");
             using CancellationTokenSource impatient = new();
             using PosixSignalRegistration again = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => impatient.Cancel());
@@ -67,7 +68,7 @@ internal static class EtcdImportCommand
         catch (EtcdException e)
         {
             session.Note($"import: {e.Message}");
-            return ExitCode.Unavailable;
+            return e.Code == Grpc.Core.StatusCode.InvalidArgument ? ExitCode.Usage : ExitCode.Unavailable;
         }
         finally
         {

@@ -154,7 +154,7 @@ internal static class LockCommand
 
     private static int Lost(Session session)
     {
-        session.Note("the lock is lost: it could not be renewed in time");
+        session.Note("the lock is lost: it could not be renewed in time, or its lease was revoked");
         return ExitCode.NotFound;
     }
 }

@@ -43,6 +43,13 @@ internal static class StatusCommand
             Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view)), Expendable);
         }
 
+        if (view.Rows.FirstOrDefault(row => row.Status?.Quota is { Alarm: true }) is { } full)
+        {
+            session.Note(full.Status!.Quota!.ReadOnly
+                ? "the cluster is read-only. If the store is full, make room; then run kvctl settings set readOnly=0"
+                : $"the store has nearly reached its quota on {full.Name}: delete keys and compact, or raise the quota");
+        }
+
         int code = Judge(session, view);
         if (view.Strangers.Count == 0)
         {
@@ -104,7 +111,7 @@ internal static class StatusCommand
             Text(status?.CommitIndex),
             Text(status?.AppliedIndex),
             Text(row.LagBehind(view.CommitIndex)),
-            Text(status?.Keys is null ? null : status.Revision),
+            Text(status is null or { Keys: null, Quota: null } ? null : status.Revision),
             Text(status?.Keys),
             status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at ? $"{hash[..Math.Min(8, hash.Length)]} @{Text(at.Index)}" : "",
             row.Health,
@@ -136,6 +143,11 @@ internal static class StatusCommand
             Json.WriteOptional(json, "revision", row.Status?.Revision);
             Json.WriteOptional(json, "keys", row.Status?.Keys);
             Json.WriteOptional(json, "bytes", row.Status?.Bytes);
+            if (row.Status?.Quota is { Alarm: true } quota)
+            {
+                json.WriteString("alarm", quota.ReadOnly ? "read-only" : "nearly-full");
+            }
+
             Json.WriteOptional(json, "version", row.Status?.Version);
             if (row.Status?.StateHash is { Index: > 0, Hash: not null } hash)
             {

@@ -16,6 +16,7 @@ internal static class Failures
         ("GET /v1/cluster", "kvctl member list"),
         (" in RaftStore-Cluster", ""),
         ("a majority of the nodes cannot be reached.", "a majority of the nodes cannot be reached (see kvctl status)."),
+        (": it may have been applied, or may still be. Read the key before you write again", ""),
         ("'peer' must", "--peer must"),
         ("'client' must", "--client must"),
     ];
@@ -95,7 +96,9 @@ internal static class Failures
     {
         { Type: RaftStoreException.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
         { Type: RaftStoreException.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
-        { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } => "",
+        { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
+            failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Name the cluster's authority with --cacert." : "",
+        { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } => " If the cluster uses TLS, use https://.",
         { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
         { Status: null, Outcome: Outcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
         _ => "",

@@ -22,6 +22,12 @@ internal static class SnapshotFiles
 {
     public static int Inspect(Session session, string file) => WithFile(session, file, kept =>
     {
+        if (EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file))
+        {
+            session.Note($"{file}: the part for etcd is damaged, so etcdctl cannot restore this file. kvctl snapshot restore still can");
+            return ExitCode.CheckFailed;
+        }
+
         session.Print(session.IsJson ? Json.Write(json => Write(json, file, kept)) + "\n" : Text(kept));
         return ExitCode.Ok;
     });

@@ -62,6 +62,18 @@ public sealed class CallMemoryTests
         Assert.Equal(16 << 20, (await etcd.ListAsync("long")).Kvs![0].Value.Length);
     }
 
+    [Fact]
+    public async Task Request_CompressedOrLongAndOpenToAnybody_IsRefused()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[100_000] };
+        AuthenticateRequest login = new() { Name = "root", Password = new string('x', 100_000) };
+
+        Assert.Equal(StatusCode.Unimplemented, (await etcd.RefusalAsync(EtcdMethods.Put, put, [new("grpc-internal-encoding-request", "gzip")])).Code);
+        Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login)).Message);
+    }
+
     private static RangeResponse Answer(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };
 
     /// <summary>A request whose end the test decides.</summary>

@@ -1,7 +1,10 @@
 using System.Net;
+using System.Text.Json.Nodes;
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
@@ -27,6 +30,15 @@ public sealed class EtcdMaintenanceTests
 
         Assert.Equal(32, file.Length % 512);
         Assert.Equal(revision, KeptSnapshot.Check(new PosixFileSystem(), file.Name).Facts.Revision);
+        Assert.False(EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file.Name));
+
+        file.Position = 100_000;
+        file.WriteByte(1);
+        Assert.True(EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file.Name));
+
+        file.SetLength(100_000);
+        DataDirectoryException cut = Assert.Throws<DataDirectoryException>(() => KeptSnapshot.Check(new PosixFileSystem(), file.Name));
+        Assert.Contains("--from-etcd", cut.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -55,6 +67,8 @@ public sealed class EtcdMaintenanceTests
         Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
 
         long revision = await etcd.PutAsync("k", new string('v', 95_000));
+        Assert.True(await server.HasMetricAsync("raftstore_quota_alarm{group=\"0\"} 1"));
+        Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync("/health")).StatusCode);
         await AssertNoSpaceAsync(etcd, 10_000);
         await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k") });
         await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision + 1, Physical = true });
@@ -67,14 +81,18 @@ public sealed class EtcdMaintenanceTests
     }
 
     [Fact]
-    public async Task Quota_PassedByAWriteThatTheNodeCannotRefuse_RaisesTheAlarm()
+    public async Task Quota_PassedByAWriteOfAnotherNode_RaisesTheAlarm()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
         using EtcdCaller etcd = new(server.BaseAddress);
         using HttpRequestMessage put = new(HttpMethod.Put, "/v1/kv/k") { Content = new ByteArrayContent(new byte[200_000]) };
         put.Headers.Add("Idempotency-Key", "once");
 
-        (await server.Client.SendAsync(put)).EnsureSuccessStatusCode();
+        // This node refuses it, and cannot know whether another one has accepted an earlier try.
+        using HttpResponseMessage refused = await server.Client.SendAsync(put);
+        Assert.Equal((507, "unknown"), ((int)refused.StatusCode, (string?)JsonNode.Parse(await refused.Content.ReadAsStringAsync())!["outcome"]));
+        NodeHost host = server.Service<NodeHost>();
+        await host.Replica!.WriteAsync(new PutCommand("k"u8, new byte[200_000]).Encode(), host.Clock.NowMs + 60_000);
 
         await TestServer.UntilAsync(() => HasAlarmAsync(etcd, AlarmAction.Get), "the alarm is raised");
     }

@@ -36,11 +36,11 @@ public sealed class RequestPipelineTests : IDisposable
             new ApiRoute("elsewhere", "", "", Needs.Nothing, Right.None, (_, _) => ValueTask.FromResult<Problem?>(new Problem(ProblemType.NotFound, "no"))));
         _metrics = new HttpMetrics([.. routes.All]);
         _pipeline = new RequestPipeline(
-            context =>
+            (context, _) =>
             {
                 _passedOn++;
                 context.Response.StatusCode = StatusCodes.Status202Accepted;
-                return Task.CompletedTask;
+                return default;
             },
             routes, _gate, new AccessControl(node.Server.Service<Authenticator>(), node.Server.Service<Permissions>(), _limits, log: null),
             new LeaderRedirect(host, common), _metrics, new FailedRequests(host, common, NullLogger.Instance));

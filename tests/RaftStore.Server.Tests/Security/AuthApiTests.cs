@@ -170,16 +170,49 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         await DoneAsync("PUT", "/v1/kv/app/x", "unseen", Root);
 
         Assert.Equal("etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
-        StringBuilder read = new();
-        await Assert.ThrowsAnyAsync<Exception>(async () =>
-        {
-            while (await lines.ReadLineAsync() is { } line)
-            {
-                read.Append(line);
-            }
-        });
-        Assert.Contains(Convert.ToBase64String("seen"u8), read.ToString(), StringComparison.Ordinal);
-        Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read.ToString(), StringComparison.Ordinal);
+        string read = await lines.ReadToEndAsync();
+        Assert.Contains(Convert.ToBase64String("seen"u8), read, StringComparison.Ordinal);
+        Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Watch_AddedToAStreamAfterThePasswordChanged_IsRefused()
+    {
+        using EtcdCaller etcd = new(Server.BaseAddress);
+        string token = (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!;
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch, new Metadata { { "token", token } });
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "other"u8.ToArray() } });
+        await EtcdCaller.NextAsync(stream);
+
+        await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new"}""", Root);
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "app/x"u8.ToArray() } });
+
+        Assert.True((await EtcdCaller.NextAsync(stream)).Canceled);
+    }
+
+    [Fact]
+    public async Task Session_OfSomebodyElse_CanOnlyBeEndedByRoot()
+    {
+        string ada = $"Basic {_ada}:hers";
+        string ofRoot = (string)(await DoneAsync("POST", "/v1/sessions", null, Root))["id"]!;
+        string ofAda = (string)(await DoneAsync("POST", "/v1/sessions", null, ada))["id"]!;
+
+        Assert.Equal(403, await AskAsync("DELETE", $"/v1/leases/{ofRoot}", null, ada));
+        Assert.Equal(403, await AskAsync("PUT", $"/v1/kv/app/x?lease={ofRoot}", "1", ada));
+        Assert.Equal(200, await AskAsync("DELETE", $"/v1/leases/{ofAda}", null, Root));
+    }
+
+    [Fact]
+    public async Task Status_WithoutTheRightMetrics_CountsNoKeys()
+    {
+        await DoneAsync("PUT", "/v1/kv/other", "1", Root);
+        using EtcdCaller stranger = new(Server.BaseAddress);
+
+        JsonNode status = await DoneAsync("GET", "/v1/status", null, $"Basic {_ada}:hers");
+
+        Assert.Null(status["keys"] ?? status["bytes"] ?? status["quota"]!["usedBytes"]);
+        Assert.NotNull((await DoneAsync("GET", "/v1/status", null, Root))["keys"]);
+        Assert.Equal(1 << 20, (await stranger.CallAsync(EtcdMethods.Status, new EmptyRequest())).DbSize);
     }
 
     /// <summary>Makes a header from a scheme and what follows it; a name and password are encoded.</summary>

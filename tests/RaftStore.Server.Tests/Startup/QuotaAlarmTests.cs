@@ -11,15 +11,15 @@ public sealed class QuotaAlarmTests
     public void Store_FillsAndIsEmptied_IsLoggedOnceEach()
     {
         using LineLogger log = new();
-        QuotaAlarm alarm = new(log);
+        QuotaAlarm alarm = new(log, ownBytes: 0);
         KvStore store = new();
         Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
 
         Apply(store, PutCommand.Encode("a"u8, new byte[800 << 10]));
         alarm.Look(store.Current);
-        Assert.False(QuotaAlarm.IsNearlyFull(store.Current));
+        Assert.False(QuotaUse.Of(store.Current, ownBytes: 0).IsNearlyFull);
         Apply(store, PutCommand.Encode("b"u8, new byte[130 << 10]));
-        Assert.True(QuotaAlarm.IsNearlyFull(store.Current));
+        Assert.True(QuotaUse.Of(store.Current, ownBytes: 0).IsNearlyFull);
         alarm.Look(store.Current);
         alarm.Look(store.Current);
         Apply(store, DeleteCommand.Encode("a"u8));

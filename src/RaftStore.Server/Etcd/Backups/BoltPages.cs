@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using RaftStore.Storage;
 
 namespace RaftStore.Server.Etcd.Backups;
 
@@ -24,7 +25,6 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
     private const ushort FreeList = 16;
     private const int PageBytes = 4096;
     private const int HeaderBytes = 16;
-    private const uint Magic = 0xED0CDAED;
     private const int Version = 2;
     private const int MetaPages = 2;
     private const int ChecksumAt = 56;
@@ -41,7 +41,7 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
         for (int transaction = 0; transaction < MetaPages; transaction++)
         {
             Span<byte> meta = Begin(Meta, elements: 0, BodyBytes);
-            BinaryPrimitives.WriteUInt32LittleEndian(meta, Magic);
+            BinaryPrimitives.WriteUInt32LittleEndian(meta, EmbeddedSnapshot.DatabaseMagic);
             BinaryPrimitives.WriteInt32LittleEndian(meta[4..], Version);
             BinaryPrimitives.WriteInt32LittleEndian(meta[8..], PageBytes);
             BinaryPrimitives.WriteInt64LittleEndian(meta[16..], pageCount - 1);

@@ -58,6 +58,10 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
         {
             // The client notices the end of the stream, and continues on another node.
         }
+        catch (AccessDeniedException)
+        {
+            // The client is told why when it tries to continue.
+        }
         finally
         {
             stream.Dispose();
