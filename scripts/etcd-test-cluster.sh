@@ -89,7 +89,8 @@ reset)
     peer-trusted-ca-file=*) flags+=(--peer-tls-ca "${setting#*=}") ;;
     auth-token-ttl=*) flags+=(--login-ttl "${setting#*=}s") ;;
     client-cert-auth=true) flags+=(--tls-client-auth required) ;;
-    snapshot-count=* | experimental-snapshot-catchup-entries=*) flags+=(--snapshot-log-size 64KiB --kept-log-size 0) ;;
+    snapshot-count=*) flags+=(--snapshot-log-size 64KiB) ;;
+    experimental-snapshot-catchup-entries=*) flags+=(--kept-log-size 0) ;;
     experimental-watch-progress-notify-interval=*) flags+=(--etcd-progress-interval "${setting#*=}") ;;
     # RaftStore is like this anyway: it answers pings however often they come.
     grpc-keepalive-min-time=* | max-txn-ops=128) ;;

@@ -64,7 +64,7 @@ internal static class EtcdRefusal
             response.ContentType = MediaTypes.Json;
         }
 
-        using Utf8JsonWriter json = new(response.BodyWriter);
+        using Utf8JsonWriter json = new(response.BodyWriter, ProblemWriter.Options);
         json.WriteStartObject();
         json.WriteString("error"u8, status.Detail);
         json.WriteString("message"u8, status.Detail);

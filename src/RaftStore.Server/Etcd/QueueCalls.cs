@@ -46,7 +46,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     /// <summary>Changes the leader's value.</summary>
     public async Task<HeaderResponse> ProclaimAsync(EtcdCall call, ProclaimRequest request)
     {
-        LeaderKey leader = request.Leader ?? throw NotLeader();
+        LeaderKey leader = request.Leader ?? throw MissingLeader();
         PutRequest put = new() { Key = leader.Key, Value = request.Value, Lease = leader.Lease };
         return await IfLeaderAsync(call, leader, new RequestOp { RequestPut = put }) ?? throw NotLeader();
     }
@@ -54,7 +54,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     /// <summary>Steps down. Whoever does not lead has nothing to do.</summary>
     public async Task<HeaderResponse> ResignAsync(EtcdCall call, ResignRequest request)
     {
-        LeaderKey leader = request.Leader ?? throw NotLeader();
+        LeaderKey leader = request.Leader ?? throw MissingLeader();
         DeleteRangeRequest delete = new() { Key = leader.Key };
         return await IfLeaderAsync(call, leader, new RequestOp { RequestDeleteRange = delete }) ?? new HeaderResponse { Header = host.Header() };
     }
@@ -85,6 +85,8 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             await WaitAsync(call, changes);
         }
     }
+
+    private static RpcException MissingLeader() => new(new Status(StatusCode.Unknown, "\"leader\" field must be provided"));
 
     private static RpcException NotLeader() => new(new Status(StatusCode.Unknown, "election: not leader"));
 

@@ -150,12 +150,8 @@ internal sealed class FormationExchange : IDisposable
         }
     }
 
-    private static ulong DrawRandom()
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
-        RandomNumberGenerator.Fill(bytes);
-        return BitConverter.ToUInt64(bytes);
-    }
+    /// <summary>The first hexadecimal digit is never 0. etcdctl would leave that out, and show another cluster id than kvctl does.</summary>
+    private static ulong DrawRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
 
     private FormationStatus Answer(FormationStatus status)
     {

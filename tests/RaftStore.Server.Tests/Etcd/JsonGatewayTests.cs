@@ -45,6 +45,14 @@ public sealed class JsonGatewayTests(OneNode node)
     }
 
     [Fact]
+    public async Task Resign_WithoutALeaderKey_IsRefusedInEtcdsWords()
+    {
+        using HttpResponseMessage answer = await node.Client.PostAsync("/v3/election/resign", new StringContent("{}"));
+
+        Assert.Contains("""\"leader\" field must be provided""", await answer.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Watch_Stream_HasAnObjectForEachAnswer()
     {
         string key = OneNode.Key();

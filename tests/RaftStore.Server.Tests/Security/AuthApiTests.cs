@@ -1,8 +1,13 @@
+using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json.Nodes;
 using Grpc.Core;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
+using RaftStore.Server.Security;
 using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 
@@ -215,6 +220,23 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(1 << 20, (await stranger.CallAsync(EtcdMethods.Status, new EmptyRequest())).DbSize);
     }
 
+    [Fact]
+    public void Streams_FloodOfAStranger_ClosesTheirConnection()
+    {
+        StreamWithBody stream = new();
+        DefaultHttpContext context = new() { Request = { Protocol = HttpProtocol.Http2 }, Connection = { RemoteIpAddress = IPAddress.Parse("127.0.0.9") } };
+        context.Features.Set<IHttpRequestBodyDetectionFeature>(stream);
+        context.Features.Set<IConnectionLifetimeFeature>(stream);
+
+        int streams = 0;
+        for (; streams < 100_000 && !stream.IsAborted; streams++)
+        {
+            Server.Service<AccessControl>().CountStranger(context);
+        }
+
+        Assert.InRange(streams, 500, 99_999);
+    }
+
     /// <summary>Makes a header from a scheme and what follows it; a name and password are encoded.</summary>
     private static AuthenticationHeaderValue Header(string credentials)
     {
@@ -272,5 +294,16 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         }
 
         public async Task DisposeAsync() => await Server!.DisposeAsync();
+    }
+
+    private sealed class StreamWithBody : IHttpRequestBodyDetectionFeature, IConnectionLifetimeFeature
+    {
+        public bool CanHaveBody => true;
+
+        public bool IsAborted { get; private set; }
+
+        public CancellationToken ConnectionClosed { get; set; }
+
+        public void Abort() => IsAborted = true;
     }
 }
