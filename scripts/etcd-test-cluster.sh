@@ -58,7 +58,7 @@ write_flags() { # I FLAG...
   local i=$1 scheme=http
   shift
   [[ " $* " != *" --tls-cert "* ]] || scheme=https
-  printf '%s\n' --name "m$i" --data "$data/$i" --listen "$scheme://$(client "$i")" --peer-listen "$(peer "$i")" \
+  printf '%s\n' --name "m$i" --data "$data/$i" --listen "$scheme://$(client "$i")" --peer-listen "${added_as:-$(peer "$i")}" \
     --heartbeat "$((election_ms / 10))ms" --election-timeout-lower "${election_ms}ms" --enable-fault-injection "$@" >"$data/$i.flags"
 }
 
@@ -121,6 +121,7 @@ start)
   ;;
 peerurl) echo "http://$(peer "$2")" ;;
 join)
+  added_as=${3#*://}
   write_flags "$2" --join "http://$(client 0),http://$(client 1)"
   launch "$2"
   client "$2"
