@@ -8,17 +8,21 @@ namespace RaftStore.Kv;
 /// it.</summary>
 /// <param name="Term">The leader's term. The first such command of a term ends nothing: it renews all leases, because nobody could while there was no
 /// leader. So an earlier leader, back after a pause, can end nothing either.</param>
+/// <param name="Work">After this many leases and keys it ends no further lease; from 1 to <see cref="WorkMax"/>.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 11, format 1, flags 0, 0
 ///  4  u32  how many numbers follow
 ///  8  i64  the term
+/// 16  i64  the work; left out if it is the most
 /// </code>
 /// </remarks>
-public readonly record struct ExpireLeasesCommand(long Term) : ICommand<ExpireLeasesCommand>, IKvCommand
+public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.WorkMax) : ICommand<ExpireLeasesCommand>, IKvCommand
 {
-    /// <summary>Leases and keys after which an entry ends no further lease, so that reads need not wait long for it: a few milliseconds' work.</summary>
-    private const int WorkMax = 1000;
+    /// <summary>The most work of one entry: a few milliseconds, during which other writes wait.</summary>
+    public const int WorkMax = 1000;
+
+    private const int WorkAt = 16;
 
     static byte ICommand<ExpireLeasesCommand>.Kind => 11;
 
@@ -31,7 +35,7 @@ public readonly record struct ExpireLeasesCommand(long Term) : ICommand<ExpireLe
     public int ValueBytes => 0;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(11, Term);
+    public ReadOnlyMemory<byte> Encode() => Work == WorkMax ? CommandLayout.EncodeNumbers(11, Term) : CommandLayout.EncodeNumbers(11, Term, Work);
 
     static bool ICommand<ExpireLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
@@ -40,13 +44,15 @@ public readonly record struct ExpireLeasesCommand(long Term) : ICommand<ExpireLe
     static string? ICommand<ExpireLeasesCommand>.Read(ReadOnlySpan<byte> bytes, out ExpireLeasesCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 1) is { } error)
+        bool hasWork = bytes.Length > WorkAt;
+        if (CommandLayout.CheckNumbers(bytes, hasWork ? 2 : 1) is { } error)
         {
             return error;
         }
 
-        command = new ExpireLeasesCommand(CommandLayout.NumberAt(bytes, 0));
-        return command.Term > 0 ? null : "leases cannot expire in term 0";
+        command = new ExpireLeasesCommand(CommandLayout.NumberAt(bytes, 0), hasWork ? CommandLayout.NumberAt(bytes, 1) : WorkMax);
+        return command.Term <= 0 ? "leases cannot expire in term 0"
+            : hasWork && command.Work is < 1 or >= WorkMax ? "an expiry of leases has too little or too much work" : null;
     }
 
     bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountRights rights, KvState? state) => true;
@@ -58,7 +64,7 @@ public readonly record struct ExpireLeasesCommand(long Term) : ICommand<ExpireLe
         if (state.Leases.Term == Term)
         {
             state.SortEvents();
-            entry.GoOnWith(Expire(entry));
+            entry.GoOnWith(Expire(entry, Work));
         }
         else if (state.Leases.Count > 0)
         {
@@ -69,11 +75,11 @@ public readonly record struct ExpireLeasesCommand(long Term) : ICommand<ExpireLe
     }
 
     /// <summary>Ends leases until none is due, or until this entry has done enough. The leader then proposes the next command.</summary>
-    private static IEnumerator Expire(AppliedEntry entry)
+    private static IEnumerator Expire(AppliedEntry entry, long work)
     {
         KvState state = entry.State;
         int done = 0;
-        while (done < WorkMax && state.Leases.TryFindEnded(state.ClusterTimeMs, out KvLease? ended))
+        while (done < work && state.Leases.TryFindEnded(state.ClusterTimeMs, out KvLease? ended))
         {
             // A step that only corrects the order must not count: a node that has loaded a snapshot has nothing to correct.
             if (ended is not null)

@@ -10,6 +10,12 @@ internal sealed class LeaseUpkeep(PumpContext context, JobProposals proposals, A
     /// lives.</summary>
     private const int TimePauseMs = 1000;
 
+    /// <summary>Leases and keys that one entry ends at first. If thousands are due at once, other writes pass between small entries.</summary>
+    private const int WorkLeast = 16;
+
+    /// <summary>An entry does one more for each such time that the first lease is overdue, so that expiry keeps up with any rate of new leases.</summary>
+    private const int OverdueMsPerWork = 8;
+
     private long _seenIndex = -1;
     private long _seenMs;
 
@@ -28,9 +34,11 @@ internal sealed class LeaseUpkeep(PumpContext context, JobProposals proposals, A
 
         // The entry's own cluster time decides. It is at least this estimate, because the last entry was sealed before it was applied.
         long idleMs = context.NowMs - _seenMs;
-        if (applier.ClusterTimeMs + idleMs >= store.ExpiryMs(context.Core.Term) || (store.HasLeases && idleMs >= TimePauseMs))
+        long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
+        if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimePauseMs))
         {
-            proposals.TryPropose(new ExpireLeasesCommand(context.Core.Term));
+            long work = Math.Clamp(WorkLeast + (overdueMs / OverdueMsPerWork), WorkLeast, ExpireLeasesCommand.WorkMax);
+            proposals.TryPropose(new ExpireLeasesCommand(context.Core.Term, work));
         }
     }
 }

@@ -14,6 +14,7 @@ public sealed class KvCommandTests
         new AcquireLockCommand("job", "me", 1000, Ticket: 5, Waits: true).Encode().ToArray(),
         new LeaveLockCommand(1, 2, GivesBack: true).Encode().ToArray(),
         new ReleaseLockCommand("job", 7).Encode().ToArray(),
+        new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
     ];
 
     private static readonly byte[][] Samples =
@@ -86,6 +87,7 @@ public sealed class KvCommandTests
         Assert.Equal("09010000" + "02000000" + "0100000000000000" + "0200000000000000", Convert.ToHexString(Leases[1]));
         Assert.Equal("0A010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[2]));
         Assert.Equal("0B010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[3]));
+        Assert.Equal("0B010000" + "02000000" + "0100000000000000" + "1000000000000000", Convert.ToHexString(Leases[7]));
     }
 
     [Fact]

@@ -38,6 +38,25 @@ public sealed class LeaseUpkeepTests
         _cluster.RunUntil(() => Count(old) == 0, "the earlier leader has applied that");
     }
 
+    [Fact]
+    public void Leases_ThousandsDueAtOnce_EndSoonAndInSmallEntries()
+    {
+        const int Leases = 2000;
+        TestNode leader = _cluster.RunUntilLeader();
+        for (int i = 0; i < Leases; i++)
+        {
+            _ = leader.Replica.WriteAsync(new GrantLeaseCommand(0, 3000).Encode(), _cluster.NowMs + TestCluster.WriteTimeoutMs).AsTask();
+        }
+
+        _cluster.RunUntil(() => Count(leader) == Leases, "all are granted");
+        (long beforeMs, long beforeIndex) = (_cluster.NowMs, leader.Status.AppliedIndex);
+
+        _cluster.RunUntil(() => Count(leader) == 0, "all have ended");
+
+        Assert.InRange(_cluster.NowMs - beforeMs, 2900, 4000);
+        Assert.InRange(Leases / (leader.Status.AppliedIndex - beforeIndex), 10, 100);
+    }
+
     private static int Count(TestNode node) => node.Replica.View!.Table<LeasesView>().All.Count();
 
     private TestNode? Next(TestNode old) => _cluster.Nodes.Find(node => node != old && node.Status.Role == Raft.RaftRole.Leader);
