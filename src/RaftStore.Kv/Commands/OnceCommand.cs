@@ -91,7 +91,7 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
 
         // In this order: finding a result that is too old forgets it, and that settles a session's key.
         RememberedResult? found = state.Results.Find(Key, forgottenMs);
-        bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, ofSession, Acknowledged);
+        bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, entry.Rights, ofSession, Acknowledged);
         if (found is { } known)
         {
             return known.Digest == digest ? known.ToResult() : entry.Unchanged(KvStatus.KeyReused);
@@ -112,14 +112,18 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
     }
 
     /// <summary>Renews the key's session. False if it has ended, is somebody else's, or has settled the key.</summary>
-    private static bool IsOpen(KvState state, SessionKey key, long acknowledged)
+    private static bool IsOpen(KvState state, AccountRights rights, SessionKey key, long acknowledged)
     {
         if (state.Leases.Find(key.Session) is not { IsOfOneKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
         {
             return false;
         }
 
-        state.Leases.Renew(session, state.ClusterTimeMs);
+        if (session.MayBeRenewedBy(state.Account, rights, state.Locks.Find(session.Id)?.Name))
+        {
+            state.Leases.Renew(session, state.ClusterTimeMs);
+        }
+
         state.Results.Settle(session, acknowledged);
         return key.Sequence > state.Leases.Find(key.Session)!.SettledUpTo;
     }

@@ -58,29 +58,9 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         return new KvResult(KvStatus.Done, state.Revision, 0, lease.KeySet.Count, null);
     }
 
-    /// <summary>Whether somebody may end a lease: whoever made it, or may write all its keys and take its lock. Only root ends a session of others.</summary>
-    internal static bool IsAllowed(KvLease lease, AccountRights rights, KvState state)
-    {
-        if (lease.Owner != 0 && lease.Owner == state.Account)
-        {
-            return true;
-        }
-
-        if (lease.IsSession && !rights.IsEverything)
-        {
-            return false;
-        }
-
-        if (state.Locks.Find(lease.Id) is { } claim && !LockName.IsAllowed(claim.Name, rights))
-        {
-            return false;
-        }
-
-        // Usually one right covers all of them. Then there is no need to look at each.
-        return lease.KeySet.IsEmpty
-            || rights.MayWrite(KeyRange.Between(lease.KeySet.Min!, KeyRange.Only(lease.KeySet.Max!).End!.Value))
-            || lease.KeySet.All(key => rights.MayWrite(key));
-    }
+    /// <summary>Whether the entry's sender may end a lease: its owner may, and so may everybody who may renew it.</summary>
+    internal static bool IsAllowed(KvLease lease, AccountRights rights, KvState state) =>
+        lease.IsOwnedBy(state.Account) || lease.MayBeRenewedBy(state.Account, rights, state.Locks.Find(lease.Id)?.Name);
 
     /// <summary>Removes a lease, deletes its keys in byte order, and gives its lock to the next claim. It pauses after each key.</summary>
     /// <param name="hasExpired">True if it ended by itself. Watches say so.</param>

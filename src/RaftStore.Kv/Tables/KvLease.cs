@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftStore.Kv.Commands;
 
 namespace RaftStore.Kv;
 
@@ -34,7 +35,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>The same set, for the applying thread.</summary>
     internal ImmutableSortedSet<byte[]> KeySet { get; init; } = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
 
-    /// <summary>The account that made it, which may use and end it whatever keys it has; 0 if nobody with an account did.</summary>
+    /// <summary>The account that made it, which may add keys to it and end it whatever keys it has; 0 if nobody with an account did.</summary>
     public long Owner { get; init; }
 
     /// <summary>True if it was opened as a session. Other users may end an ordinary lease without keys, as in etcd, but not a session.</summary>
@@ -52,6 +53,24 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
 
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= TtlMsMin and <= TtlMsMax;
+
+    /// <summary>Whether somebody may keep its keys and its lock alive. They must be allowed to take the lock, and to write all the keys. For the owner one key
+    /// is enough, because others can add theirs. A session is only for its owner and root.</summary>
+    /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
+    public bool MayBeRenewedBy(long account, AccountRights rights, string? lockName)
+    {
+        if ((IsSession && !IsOwnedBy(account) && !rights.IsEverything) || (lockName is not null && !LockName.IsAllowed(lockName, rights)))
+        {
+            return false;
+        }
+
+        // Usually one right covers all keys. Then there is no need to look at each.
+        return KeySet.IsEmpty
+            || rights.MayWrite(KeyRange.Between(KeySet.Min!, KeyRange.Only(KeySet.Max!).End!.Value))
+            || (IsOwnedBy(account) ? KeySet.Any(key => rights.MayWrite(key)) : KeySet.All(key => rights.MayWrite(key)));
+    }
+
+    internal bool IsOwnedBy(long account) => Owner != 0 && Owner == account;
 
     private sealed class ByteOrder : IComparer<byte[]>
     {

@@ -6,9 +6,9 @@ namespace RaftStore.Kv.Tables;
 /// <summary>All locks that somebody holds. Each is a queue of claims: the first one holds the lock, the others wait. A claim ends with its lease.</summary>
 internal sealed class LockTable : Table
 {
-    private readonly SortedDictionary<long, string> _nameByLease = [];
     private readonly SortedDictionary<string, long> _leaseByOwner = new(StringComparer.Ordinal);
     private ImmutableSortedDictionary<string, LockQueue> _locks = LocksView.None;
+    private ImmutableSortedDictionary<long, string> _nameByLease = ImmutableSortedDictionary<long, string>.Empty;
     private UInt128 _sum;
     private long _storedBytes;
     private LocksView? _view;
@@ -16,7 +16,7 @@ internal sealed class LockTable : Table
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
-    internal override TableView Freeze() => _view ??= new LocksView(_locks, _nameByLease.Count, _sum);
+    internal override TableView Freeze() => _view ??= new LocksView(_locks, _nameByLease, _sum);
 
     /// <summary>The claims on a lock, or null if nobody holds it.</summary>
     internal LockQueue? Find(string name) => _locks.GetValueOrDefault(name);
@@ -31,7 +31,7 @@ internal sealed class LockTable : Table
     /// <summary>Adds a claim at the end of its lock's queue.</summary>
     internal void Add(LockClaim claim)
     {
-        _nameByLease.Add(claim.Lease, claim.Name);
+        _nameByLease = _nameByLease.Add(claim.Lease, claim.Name);
         if (claim.Owner.Length > 0)
         {
             _leaseByOwner.Add(OwnerKey(claim.Name, claim.Owner), claim.Lease);
@@ -59,7 +59,7 @@ internal sealed class LockTable : Table
         }
 
         Count(ended, -1);
-        _nameByLease.Remove(lease);
+        _nameByLease = _nameByLease.Remove(lease);
         if (ended.Owner.Length > 0)
         {
             _leaseByOwner.Remove(OwnerKey(ended.Name, ended.Owner));
@@ -121,11 +121,12 @@ public sealed class LocksView : TableView
     internal static readonly ImmutableSortedDictionary<string, LockQueue> None = ImmutableSortedDictionary.Create<string, LockQueue>(StringComparer.Ordinal);
 
     private readonly ImmutableSortedDictionary<string, LockQueue> _locks;
+    private readonly ImmutableSortedDictionary<long, string> _nameByLease;
 
-    internal LocksView(ImmutableSortedDictionary<string, LockQueue> locks, int claims, UInt128 sum)
+    internal LocksView(ImmutableSortedDictionary<string, LockQueue> locks, ImmutableSortedDictionary<long, string> nameByLease, UInt128 sum)
     {
         _locks = locks;
-        Count = claims;
+        _nameByLease = nameByLease;
         Hash = sum;
     }
 
@@ -133,7 +134,7 @@ public sealed class LocksView : TableView
 
     internal override UInt128 Hash { get; }
 
-    internal override long Count { get; }
+    internal override long Count => _nameByLease.Count;
 
     /// <summary>Who holds a lock, or null.</summary>
     public LockClaim? Holder(string name) => _locks.GetValueOrDefault(name)?.Holder;
@@ -149,6 +150,9 @@ public sealed class LocksView : TableView
 
     /// <summary>The claims on a lock: the first one holds it, the others wait.</summary>
     public IEnumerable<LockClaim> All(string name) => _locks.GetValueOrDefault(name)?.Claims.Values ?? [];
+
+    /// <summary>The lock that a lease holds or waits for, or null.</summary>
+    public string? NameOf(long lease) => _nameByLease.GetValueOrDefault(lease);
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records() =>
         _locks.Values.SelectMany(queue => queue.Claims.Values).Select(claim => (ReadOnlyMemory<byte>)claim.ToRecord());

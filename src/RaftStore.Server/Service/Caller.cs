@@ -30,5 +30,6 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
 
     /// <summary>Their rights now, for a stream that they opened earlier. A new password ends what was begun with the old one.</summary>
     public AccountRights RightsBy(AuthView rules) =>
-        HasExpired || (rules.IsEnabled && rules.Find(Account)?.SecretRevision != SecretRevision) ? AccountRights.Nobody : rules.RightsOf(Account);
+        HasExpired || (rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision)
+            ? AccountRights.Nobody : rules.RightsOf(Account);
 }

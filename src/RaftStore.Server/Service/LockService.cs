@@ -140,7 +140,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
                 // This node may be behind, and the claim over. Only the log knows. And a new holder needs its whole time to live.
-                ChangeOutcome renewed = await store.RenewLeaseAsync(call, claim.Lease);
+                ChangeOutcome renewed = await store.RenewLeaseAsync(call with { Caller = Caller.Cluster }, claim.Lease);
                 if (renewed.Problem?.Type == ProblemType.LeaseNotFound)
                 {
                     return null;

@@ -71,11 +71,24 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>Counts a lease's time to live from now on.</summary>
     public async ValueTask<ChangeOutcome> RenewLeaseAsync(ServiceCall call, long id)
     {
+        if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
+        {
+            // This node may not know the lease yet, or a new right.
+            Problem? refused = Outcomes.BeforeWrite(await Replica.ConfirmReadAsync(DeadlineOf(call)))
+                ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
+
+            // An idempotency key may still have its first result, though the lease is gone.
+            if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
+            {
+                return new ChangeOutcome(default, refused);
+            }
+        }
+
         if (call.Guard is null)
         {
-            // Whoever has a name may renew a lease, so one entry can renew those of many callers.
+            // Rights are checked above and not by the state machine, so that one entry can renew the leases of many callers.
             _renewals ??= new LeaseRenewals(async ids => await WriteAsync(new ServiceCall(Caller.Cluster, Right.Known), new RenewLeasesCommand(ids)));
-            return permissions.Check(call) is { } refused ? new ChangeOutcome(default, refused) : await _renewals.RenewAsync(id);
+            return await _renewals.RenewAsync(id);
         }
 
         ChangeOutcome alone = await WriteAsync(call, new RenewLeasesCommand([id]));
@@ -198,6 +211,14 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         }
 
         return valueBytes <= ValueBytesMax ? null : ValueTooLong();
+    }
+
+    private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
+    {
+        AccountRights rights = caller.RightsBy(view.Table<AuthView>());
+        return !rights.IsKnown ? Permissions.Refuse(isKnown: false)
+            : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
+            : lease.MayBeRenewedBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
     }
 
     private Problem? Check<TCommand>(in TCommand command)

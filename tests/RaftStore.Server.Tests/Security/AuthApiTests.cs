@@ -121,6 +121,31 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         async Task<string> LeaseAsync(string credentials) => (string)(await DoneAsync("POST", "/v1/leases", """{"ttl":"60s"}""", credentials))["id"]!;
     }
 
+    [Theory]
+    [InlineData("locks/other/held", null)]
+    [InlineData("sessions", null)]
+    [InlineData("leases", "other/held")]
+    public async Task Lease_OfSomebodyElse_CannotBeRenewed(string made, string? key)
+    {
+        string renewal = await HoldAsync(made, key, Root);
+
+        Assert.Equal(403, await AskAsync("POST", renewal, null, $"Basic {_ada}:hers"));
+        Assert.Equal(200, await AskAsync("POST", renewal, null, Root));
+    }
+
+    [Theory]
+    [InlineData("locks/app/lost", null)]
+    [InlineData("leases", "app/lost")]
+    public async Task Lease_OfSomebodyWhoLosesTheRight_CannotBeRenewed(string made, string? key)
+    {
+        string renewal = await HoldAsync(made, key, $"Basic {_ada}:hers");
+        Assert.Equal(200, await AskAsync("POST", renewal, null, $"Basic {_ada}:hers"));
+
+        await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
+
+        Assert.Equal(403, await AskAsync("POST", renewal, null, $"Basic {_ada}:hers"));
+    }
+
     [Fact]
     public async Task Lock_OfSomebodyWhoLosesTheRight_GoesToTheNext()
     {
@@ -142,13 +167,14 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     public async Task Role_EveryKindOfKeys_ComesBackAsItWas()
     {
         const string Role = """
-            {"permissions":[{"key":"a","access":"read"},{"prefix":"","access":"write"},{"start":"b","end":"d","access":"readwrite"},{"prefix64":"_w","access":"read"}],"admin":["members","faults"]}
+            {"permissions":[{"key":"a","access":"read"},{"prefix":"","access":"write"},
+            {"start":"b","end":"d","access":"readwrite"},{"prefix64":"_w","access":"read"}],"admin":["members","faults"]}
             """;
         await DoneAsync("PUT", "/v1/auth/roles/x", Role, Root);
 
         JsonObject shown = (await DoneAsync("GET", "/v1/auth/roles/x", null, Root)).AsObject();
         shown.Remove("name");
-        Assert.Equal(Role.Trim(), shown.ToJsonString());
+        Assert.Equal(Role.ReplaceLineEndings(""), shown.ToJsonString());
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":["app","x"]}""", Root);
         await DoneAsync("DELETE", "/v1/auth/roles/x", null, Root);
         Assert.Equal("""["app"]""", (await DoneAsync("GET", $"/v1/auth/users/{_ada}", null, Root))["roles"]!.ToJsonString());
@@ -242,6 +268,19 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     {
         string[] parts = credentials.Split(' ');
         return new AuthenticationHeaderValue(parts[0], parts[0] == "Basic" ? Convert.ToBase64String(Encoding.UTF8.GetBytes(parts[1])) : parts[1]);
+    }
+
+    /// <summary>Makes something with a lease, and returns the target that renews it.</summary>
+    private async Task<string> HoldAsync(string made, string? key, string credentials)
+    {
+        JsonNode held = await DoneAsync("POST", $"/v1/{made}", made == "sessions" ? null : """{"ttl":"10m"}""", credentials);
+        string lease = (string)(held["lease"] ?? held["id"])!;
+        if (key is not null)
+        {
+            await DoneAsync("PUT", $"/v1/kv/{key}?lease={lease}", "1", credentials);
+        }
+
+        return $"/v1/leases/{lease}/keepalive";
     }
 
     private async Task<int> AskAsync(string method, string target, string? body, string? credentials = null)
