@@ -18,7 +18,7 @@ internal static class ProblemWriter
     public static void Write(HttpContext context, Problem problem, string? leader)
     {
         HttpResponse response = context.Response;
-        if (GuardHeaders.IsRepeatable(context.Request) && (problem.Type.Status is 429 or 503 || problem.Type == ProblemType.DiskFull || problem.IsOfThisNode))
+        if (GuardHeaders.IsRepeatable(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
         {
             // This try did not reach the log, which knows whether an earlier one with the same key was applied.
             problem = problem with { IsOutcomeUnknown = true };

@@ -104,7 +104,10 @@ internal static class Outcomes
         RefusalReason.NodeQuota =>
             new Problem(ProblemType.QuotaReached, "This does not fit into the node's --quota. Delete keys and compact, or raise it.") { IsOfThisNode = true },
         RefusalReason.DiskFull => new Problem(ProblemType.DiskFull,
-            "Too few members have disk space for a put. Delete keys and compact, or free space on the disks that kvctl status shows as full."),
+            "Too few members have disk space for a put. Delete keys and compact, or free space on the disks that kvctl status shows as full.")
+        {
+            IsOfThisNode = true,
+        },
         RefusalReason.LowOnMemory => new Problem(ProblemType.Overloaded,
             "The leader is short of memory, so it refuses puts; reads, deletions and compactions still work. Delete keys and compact, or give it more "
             + "memory (its /v1/status shows the limit)."),

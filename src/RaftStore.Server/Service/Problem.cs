@@ -21,7 +21,7 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>True if an earlier try of the same write may have been applied.</summary>
     public bool IsOutcomeUnknown { get; init; }
 
-    /// <summary>True if the node refused a write by itself, with an error that usually comes from the state machine.</summary>
+    /// <summary>For 507: true if the write was refused before it reached the log, and not by the state machine.</summary>
     public bool IsOfThisNode { get; init; }
 
     /// <summary>For 429 and 503: how long the client should wait.</summary>
