@@ -93,7 +93,8 @@ internal static class CheckCommand
             return ExitCode.Unavailable;
         }
 
-        return summary.IsGood ? ExitCode.Ok : ExitCode.CheckFailed;
+        // A script that asked for faults must not take a calm run for proof.
+        return !summary.IsGood ? ExitCode.CheckFailed : summary.LacksFaults ? ExitCode.Unavailable : ExitCode.Ok;
     }
 
     /// <summary>All members, learners too, as one endpoint lists them. Those without a known client address are only reported.</summary>

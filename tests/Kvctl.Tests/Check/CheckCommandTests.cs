@@ -66,6 +66,17 @@ public sealed class CheckCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task Check_NoRequestedFaultHappens_ExitsWith4()
+    {
+        using LyingStore store = new(_ => false);
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint], "check", "--duration", "1s", "--rate", "100", "--chaos", "kill", "--cluster-script", "/usr/bin/false", "--report", _report);
+
+        Assert.Equal(4, ran.Code);
+        Assert.Contains("none of the requested faults happened", ran.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Check_CorrectStore_ExitsWith0AndDeletesItsKeys()
     {
         using LyingStore store = new(_ => false);
