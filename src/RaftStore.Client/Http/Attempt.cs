@@ -53,7 +53,7 @@ internal readonly struct Attempt
     {
         not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
         { InnerException: AuthenticationException { Message: var why } } when why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
-            $"has a certificate that is not trusted here ({why.TrimEnd('.')})",
+            $"sent a certificate that is not trusted here ({why.TrimEnd('.')})",
         _ => "does not speak TLS; try http:// instead of https://",
     };
 

@@ -31,7 +31,7 @@ internal sealed class BenchCrew : IDisposable
     /// <summary>Failed requests so far.</summary>
     public long Failed => _stats.Sum(stats => stats.Failed);
 
-    private bool IsBlocking => _clients <= BlockingClientsMax || !OperatingSystem.IsLinux();
+    private bool IsBlocking => _clients <= BlockingClientsMax || !OperatingSystem.IsLinux() || _options.Endpoints.Any(url => url.Scheme == Uri.UriSchemeHttps);
 
     /// <summary>Starts the threads. They end by themselves.</summary>
     public void Start(BenchWindow window, SharedCounter? sequence)

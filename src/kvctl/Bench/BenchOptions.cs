@@ -1,4 +1,5 @@
 using System.Net.Http.Headers;
+using System.Net.Security;
 
 namespace RaftStore.Kvctl.Bench;
 
@@ -13,6 +14,9 @@ internal sealed record BenchOptions
 
     /// <summary>Who the user is; null for nobody.</summary>
     public AuthenticationHeaderValue? Authorization { get; init; }
+
+    /// <summary>Certificates for https:// endpoints; null to trust the system's authorities.</summary>
+    public SslClientAuthenticationOptions? Tls { get; init; }
 
     /// <summary>The numbers of clients, with a run for each.</summary>
     public required IReadOnlyList<int> Clients { get; init; }

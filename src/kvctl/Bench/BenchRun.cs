@@ -14,7 +14,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
 
     private static readonly TimeSpan ProgressPeriod = TimeSpan.FromSeconds(1);
 
-    private readonly Dialer _dialer = new(options.Endpoints);
+    private readonly Dialer _dialer = new(options.Endpoints, options.Tls);
 
     /// <summary>Writes keys 0 to <see cref="BenchOptions.Keys"/> − 1, and retries each until it is acknowledged. False if there are too many
     /// failures.</summary>

@@ -1,10 +1,11 @@
+using System.Net.Security;
 using System.Net.Sockets;
 
 namespace RaftStore.Kvctl.Bench;
 
 /// <summary>Opens a connection for each client: to its own endpoint if possible, else to the next.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class Dialer(IReadOnlyList<Uri> endpoints)
+internal sealed class Dialer(IReadOnlyList<Uri> endpoints, SslClientAuthenticationOptions? tls = null)
 {
     /// <summary>Longer than a busy node takes to accept, and shorter than the system's two minutes for an address that drops packets.</summary>
     private static readonly TimeSpan ConnectTimeMax = TimeSpan.FromSeconds(2);
@@ -25,6 +26,14 @@ internal sealed class Dialer(IReadOnlyList<Uri> endpoints)
 
         return null;
     }
+
+    /// <summary>The options for TLS with a client's endpoint.</summary>
+    public SslClientAuthenticationOptions TlsOf(int client) => new()
+    {
+        TargetHost = EndpointOf(client).IdnHost,
+        CertificateChainPolicy = tls?.CertificateChainPolicy,
+        ClientCertificateContext = tls?.ClientCertificateContext,
+    };
 
     /// <summary>The endpoints that accept a connection now.</summary>
     public static List<Uri> Reachable(IEnumerable<Uri> endpoints)

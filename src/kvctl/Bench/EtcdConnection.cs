@@ -31,7 +31,7 @@ internal sealed class EtcdConnection(IReadOnlyList<BenchClient> clients, Dialer 
     /// <summary>Runs until every client is done, or until the time for the last answers is over.</summary>
     public void Run()
     {
-        using var handler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = (_, _) => Connect() };
+        using var handler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = (_, _) => Connect(), SslOptions = dialer.TlsOf(clients[0].Number) };
         using GrpcChannel channel = GrpcChannel.ForAddress(dialer.EndpointOf(clients[0].Number), new GrpcChannelOptions { HttpHandler = handler });
         using var giveUp = new CancellationTokenSource();
         CallInvoker etcd = channel.CreateCallInvoker();

@@ -57,6 +57,7 @@ internal static class BenchCommand
                 Target = benchTarget,
                 Endpoints = EndpointsOf(session, benchTarget),
                 Authorization = session.Authorization,
+                Tls = session.Tls,
                 Clients = ParseNumbers("--clients", parsed.GetValue(clients)!, ClientsMax),
                 Duration = Durations.Parse("--duration", parsed.GetValue(duration)!),
                 Warmup = parsed.GetValue(warmup) is "0" or "0s" ? TimeSpan.Zero : Durations.Parse("--warmup", parsed.GetValue(warmup)!),
@@ -139,14 +140,12 @@ internal static class BenchCommand
 
     private static IReadOnlyList<Uri> EndpointsOf(Session session, BenchTarget target)
     {
-        IReadOnlyList<Uri> endpoints = session.EndpointsAreGiven ? session.Endpoints : target switch
+        return session.EndpointsAreGiven ? session.Endpoints : target switch
         {
             BenchTarget.Etcd => [new Uri("http://127.0.0.1:2379")],
             BenchTarget.Null => [new Uri("http://127.0.0.1:7480")],
             _ => session.Endpoints,
         };
-        return endpoints.All(endpoint => endpoint.Scheme == "http") ? endpoints
-            : throw new UsageException("bench sends no TLS, so it only measures http:// endpoints");
     }
 
     /// <summary>The servers' version, for the record; null when the node does not say.</summary>

@@ -186,7 +186,6 @@ public sealed class BenchCommandTests
     [InlineData("put --target consul")]
     [InlineData("put --pids 0")]
     [InlineData("put --threads 0")]
-    [InlineData("put --endpoints https://h:1")]
     public async Task Bench_InvalidOption_ExitsWith2(string line)
     {
         Shell.Ran ran = await Shell.RunAsync(["bench", .. line.Split(' ')], [], isTerminal: false, _ => null);
