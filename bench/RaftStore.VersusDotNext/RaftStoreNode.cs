@@ -46,7 +46,7 @@ internal sealed class RaftStoreNode : IContender
         _replica = new Replica(options, recovered.Start, _transport);
         _runtime = new NodeRuntime(_replica, recovered.Start.Log, Fail);
         NodeSighting sighting = new() { Name = member.Name, Stage = NodeStage.Formed, Life = 1, PeerAddress = member.PeerAddress };
-        _reception = new PeerReception(self, (_, _) => sighting, limits, sockets.Meter, NullLogger.Instance);
+        _reception = new PeerReception(self, (_, _) => sighting, limits, sockets, NullLogger.Instance);
         _listener = new PeerListener(member.PeerAddress, _reception, limits, sockets, NullLogger.Instance, Fail);
     }
 

@@ -143,6 +143,11 @@ public static class HandshakeRules
         _ => throw new ArgumentOutOfRangeException(nameof(channel), channel, "Not a member's channel."),
     };
 
+    /// <summary>The answer to a node with a certificate that is on no member list.</summary>
+    public static PeerWelcome RefuseUnlisted(PeerHello hello, PeerIdentity self) => Refuse(self, HelloRefusal.Sender,
+        $"neither {self.Name} nor any member that it reaches lists {hello.SenderName}. If that node really joined while {self.Name} was away, start one of "
+        + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate");
+
     private static PeerWelcome JudgeMember(PeerHello hello, PeerIdentity self, Configuration members)
     {
         if (hello.ClusterId != self.Cluster.Value)

@@ -64,6 +64,10 @@ public sealed record PeerWelcome
     /// <summary>Whether the acceptor keeps that list until the others disagree.</summary>
     [ProtoMember(14)]
     public bool Firm { get; init; }
+
+    /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the asker is on it.</summary>
+    [ProtoMember(15)]
+    public byte[]? Members { get; init; }
 }
 
 /// <summary>One founder of a list.</summary>

@@ -39,6 +39,9 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     /// <summary>Counts the connection's bytes; null if they are not limited.</summary>
     public ClientMeter? Meter => _meter;
 
+    /// <summary>All bytes that were sent on the connection.</summary>
+    public long SentBytes { get; private set; }
+
     /// <summary>Whether there would be a free place if the server had to wait for this client.</summary>
     public bool HasRoom => _unread.HasRoom(_client);
 
@@ -64,6 +67,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         _meter?.Sent(_unsent);
+        SentBytes += _unsent;
         _unsent = 0;
         ValueTask<FlushResult> sending = _transport.Output.FlushAsync(cancellationToken);
         return sending.IsCompleted ? sending : WaitAsync(sending);

@@ -169,9 +169,9 @@ internal static class ServerApp
             endpoint.Protocols = HttpProtocols.Http1AndHttp2;
             endpoint.Use(next => async connection =>
             {
-                using RateLimitLease room = connections.AttemptAcquire();
-                using IDisposable? place = room.IsAcquired ? ClientOutput.Attach(connection, unread, clients, host.Clients) : null;
-                if (place is not null)
+                RateLimitLease room = connections.AttemptAcquire();
+                using ConnectionPlace place = new(room, room.IsAcquired ? ClientOutput.Attach(connection, unread, clients, host.Clients) : null);
+                if (place.IsGranted)
                 {
                     await (certificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
                     await next(connection);
@@ -179,8 +179,14 @@ internal static class ServerApp
             });
             if (certificates is not null)
             {
-                endpoint.UseHttps(ClientTls.OptionsFor(certificates, settings));
+                new ClientTls(certificates, settings).AddTo(endpoint);
             }
+
+            endpoint.Use(next => connection =>
+            {
+                Http2Input.Attach(connection);
+                return next(connection);
+            });
         });
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;

@@ -73,8 +73,7 @@ internal sealed class Admission : IDisposable
         bool isGiven = identity is not null || (settings.Join.IsEmpty && search is null);
         _course = new FoundingCourse(self, search, identity, isGiven ? founders : null);
         Reception = new PeerReception(
-            _self, (asker, address) => _course.Introduce(asker, address, Environment.TickCount64), network.Limits, network.Sockets.Meter,
-            network.Log);
+            _self, (asker, address) => _course.Introduce(asker, address, Environment.TickCount64), network.Limits, network.Sockets, network.Log);
         if (_course.Founders is { } list)
         {
             Form(list, identity);

@@ -29,16 +29,21 @@ internal sealed class PeerCipher : IDisposable
 
     /// <summary>Shakes hands; it blocks.</summary>
     /// <param name="socket">The connection.</param>
-    /// <param name="credentials">This node's certificate, and whom it trusts.</param>
+    /// <param name="certificates">This node's certificate, and whom it trusts.</param>
     /// <param name="isServer">True for an accepted connection.</param>
     /// <param name="timeoutMs">How long the other side may take for all of it.</param>
     /// <exception cref="HandshakeException">One side does not accept the other's certificate, or the other side does not use TLS.</exception>
-    public PeerCipher(PeerSocket socket, TlsCredentials credentials, bool isServer, int timeoutMs)
+    public PeerCipher(PeerSocket socket, TlsFiles certificates, bool isServer, int timeoutMs)
     {
         _socket = socket;
         _timeoutMs = timeoutMs;
         _handshakeEndMs = Environment.TickCount64 + timeoutMs;
-        _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, _, _, errors) => IsTrusted(errors));
+        _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, _, chain, errors) =>
+        {
+            Distrusted = certificates.Trust.EndOf(chain);
+            return IsTrusted(errors);
+        });
+        TlsCredentials credentials = certificates.Current;
         try
         {
             if (isServer)
@@ -72,6 +77,9 @@ internal sealed class PeerCipher : IDisposable
 
     /// <summary>The other side's certificate.</summary>
     public X509Certificate2 Remote => (X509Certificate2)_stream.RemoteCertificate!;
+
+    /// <summary>Cancelled when that certificate's authority has been removed.</summary>
+    public CancellationToken Distrusted { get; private set; }
 
     /// <summary>Reads, with the results of <see cref="PeerSocket.Receive"/>.</summary>
     public int Receive(Span<byte> target, int timeoutMs)

@@ -36,6 +36,12 @@ internal sealed record PeerLimits
     /// <summary>The longest wait before reconnecting, in milliseconds. A node that comes back is found after about this time.</summary>
     public int RedialMaxMs { get; init; } = 1000;
 
+    /// <summary>How long a member that has left stays connected, in milliseconds: longer than a leader keeps telling it that it was removed.</summary>
+    public int FarewellMs { get; init; } = 30_000;
+
+    /// <summary>How often to look for members that have left, in milliseconds. One that was cut off and not told learns it from the handshake.</summary>
+    public int FarewellLookMs { get; init; } = 5000;
+
     /// <summary>Memory for long frames from nodes that are not members here, beyond the first <see cref="FrameCutter.FirstBytesMax"/> of each: enough for two
     /// of the longest frames, because one of these nodes may be the leader.</summary>
     public const long GuestFrameBytesMax = 2L * PeerFrames.LengthBytesMax;

@@ -10,14 +10,15 @@ namespace RaftStore.Server.Peers;
 /// <param name="self">This node, without a cluster.</param>
 /// <param name="introduce">How this node introduces itself to another one, given that node's name and peer address.</param>
 /// <param name="limits">Limits and times.</param>
-/// <param name="meter">The counters.</param>
+/// <param name="sockets">Opens and counts connections.</param>
 /// <param name="log">Where to log.</param>
-internal sealed class PeerReception(PeerIdentity self, Func<string, string, NodeSighting> introduce, PeerLimits limits, PeerMeter meter, ILogger log)
+internal sealed class PeerReception(PeerIdentity self, Func<string, string, NodeSighting> introduce, PeerLimits limits, PeerSockets sockets, ILogger log)
 {
     /// <summary>Allows one log line about refusals in this many milliseconds.</summary>
     private readonly LogGate _refusals = new(intervalMs: 10_000);
 
     private PeerTransport? _transport;
+    private MemberCheck? _members;
     private FormationExchange? _formation;
 
     /// <summary>From now on that exchange serves founders. Before this call they are told to try again.</summary>
@@ -27,7 +28,11 @@ internal sealed class PeerReception(PeerIdentity self, Func<string, string, Node
     public void CloseFormation() => Volatile.Write(ref _formation, null);
 
     /// <summary>From now on members are served. Before this call they are told to try again.</summary>
-    public void Open(PeerTransport transport) => Volatile.Write(ref _transport, transport);
+    public void Open(PeerTransport transport)
+    {
+        _members = new MemberCheck(transport, sockets, limits);
+        Volatile.Write(ref _transport, transport);
+    }
 
     /// <summary>Serves one connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
     /// <param name="socket">The connection; the caller disposes of it.</param>
@@ -44,17 +49,7 @@ internal sealed class PeerReception(PeerIdentity self, Func<string, string, Node
 
             PeerTransport? transport = Volatile.Read(ref _transport);
             FormationExchange? formation = Volatile.Read(ref _formation);
-
-            // A founder has no id yet. Later, another member may have its name.
-            string? known = hello.Channel == HelloChannel.Formation
-                ? formation?.AddressOf(hello.SenderName) : transport?.Members.Find(new NodeId(hello.SenderId))?.PeerAddress;
-            socket.CheckIsOf(hello.SenderName, known ?? hello.PeerAddress);
-            PeerWelcome welcome = HandshakeRules.Judge(hello, transport?.Self ?? self, transport?.Members, canForm: formation is not null);
-            if (hello.Channel == HelloChannel.Inquiry && welcome.Refusal == HelloRefusal.None)
-            {
-                welcome = Introduction.Describe(introduce(hello.SenderName, hello.PeerAddress), welcome.Version);
-            }
-
+            PeerWelcome welcome = Answer(socket, hello, transport, formation);
             socket.SendAll(HandshakeFrames.Encode(welcome), limits.HandshakeTimeoutMs);
             if (welcome.Refusal == HelloRefusal.Forming || hello.Channel == HelloChannel.Inquiry)
             {
@@ -64,7 +59,7 @@ internal sealed class PeerReception(PeerIdentity self, Func<string, string, Node
             if (welcome.Refusal == HelloRefusal.Target && transport?.Members.IsMember(new NodeId(hello.SenderId)) == true)
             {
                 // It is looking for the member that had this node's name or address before, and has not applied the change yet.
-                meter.CountHandshakeRefused();
+                sockets.Meter.CountHandshakeRefused();
                 return;
             }
 
@@ -97,10 +92,32 @@ internal sealed class PeerReception(PeerIdentity self, Func<string, string, Node
     /// <summary>Counts a refused connection, and logs it unless such a line was logged shortly before.</summary>
     public void NoteRefusal(string remote, string why)
     {
-        meter.CountHandshakeRefused();
+        sockets.Meter.CountHandshakeRefused();
         if (_refusals.TryPass(Environment.TickCount64, out int unlogged))
         {
             PeerLog.Refused(log, remote, why, unlogged);
         }
+    }
+
+    /// <exception cref="HandshakeException">The certificate is not that of the sender.</exception>
+    private PeerWelcome Answer(PeerSocket socket, PeerHello hello, PeerTransport? transport, FormationExchange? formation)
+    {
+        // A founder has no id yet. Later, another member may have its name.
+        Member? known = transport is null ? null : _members!.FindKnown(hello);
+        string? address = hello.Channel == HelloChannel.Formation ? formation?.AddressOf(hello.SenderName) : known?.PeerAddress;
+        socket.CheckIsOf(hello.SenderName, address ?? hello.PeerAddress);
+        PeerWelcome welcome = HandshakeRules.Judge(hello, transport?.Self ?? self, transport?.Members, canForm: formation is not null);
+        if (welcome.Refusal != HelloRefusal.None || hello.Channel == HelloChannel.Formation)
+        {
+            return welcome;
+        }
+
+        if (hello.Channel == HelloChannel.Inquiry)
+        {
+            byte[]? list = known is null ? null : ConfigurationCodec.Encode(transport!.Newest);
+            return Introduction.Describe(introduce(hello.SenderName, hello.PeerAddress), welcome.Version) with { Members = list };
+        }
+
+        return known is not null || _members!.Admits(socket, hello) ? welcome : HandshakeRules.RefuseUnlisted(hello, self);
     }
 }

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Cryptography.X509Certificates;
 using RaftStore.Node.Handshakes;
 using RaftStore.Server.Security;
 using RaftStore.Server.Settings;
@@ -16,6 +15,10 @@ internal sealed class PeerSocket : IDisposable
     private readonly Socket _socket;
     private readonly PeerMeter _meter;
     private PeerCipher? _cipher;
+    private CancellationTokenRegistration _distrusting;
+
+    /// <summary>A copy of the socket's own setting: reading that is a system call.</summary>
+    private int _receiveTimeoutMs;
     private int _isClosed;
 
     /// <summary>Takes ownership of a socket, either accepted or made by <see cref="Connect"/>.</summary>
@@ -68,17 +71,28 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>Encrypts everything from now on; it blocks. Call it before anything is sent or received.</summary>
     /// <exception cref="HandshakeException">The certificates do not fit.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
-    public void Encrypt(TlsCredentials credentials, bool isServer, int timeoutMs) => _cipher = new PeerCipher(this, credentials, isServer, timeoutMs);
+    public void Encrypt(TlsFiles certificates, bool isServer, int timeoutMs)
+    {
+        _cipher = new PeerCipher(this, certificates, isServer, timeoutMs);
+        _distrusting = _cipher.Distrusted.Register(ShutDown);
+    }
 
-    /// <summary>Checks that the other side's certificate names a member: by its name, or by the host of its address. Without TLS, everybody is who they say
-    /// they are.</summary>
-    /// <exception cref="HandshakeException">It is another one's.</exception>
+    /// <summary>Whether the other side has a certificate for that name or IP address.</summary>
+    public bool HasName(string host) =>
+        Uri.CheckHostName(host) != UriHostNameType.Unknown && _cipher?.Remote.MatchesHostname(host, allowWildcards: false, allowCommonName: false) == true;
+
+    /// <summary>Whether the other side's certificate names a member: by its name, or by the host of its address. Without TLS, everybody is who they say they
+    /// are.</summary>
+    public bool IsOf(string name, string address) =>
+        _cipher is null || HasName(name) || (HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
+
+    /// <summary>Makes sure that the connection <see cref="IsOf"/> a member.</summary>
+    /// <exception cref="HandshakeException">The certificate is another one's.</exception>
     public void CheckIsOf(string name, string address)
     {
-        if (_cipher is { Remote: { } certificate } && !Names(certificate, name)
-            && !(HostPort.TryParse(address, out HostPort endpoint) && Names(certificate, endpoint.Host)))
+        if (!IsOf(name, address))
         {
-            throw new HandshakeException($"the certificate {certificate.Subject} does not name {name}");
+            throw new HandshakeException($"the certificate {_cipher!.Remote.Subject} does not name {name}");
         }
     }
 
@@ -116,9 +130,9 @@ internal sealed class PeerSocket : IDisposable
         int count;
         if (_socket.Blocking)
         {
-            if (_socket.ReceiveTimeout != timeoutMs)
+            if (_receiveTimeoutMs != timeoutMs)
             {
-                _socket.ReceiveTimeout = timeoutMs;
+                _socket.ReceiveTimeout = _receiveTimeoutMs = timeoutMs;
             }
 
             count = _socket.Receive(target, SocketFlags.None, out error);
@@ -228,22 +242,24 @@ internal sealed class PeerSocket : IDisposable
         }
 
         _meter.CountClosed();
+        _distrusting.Unregister();
+        ShutDown();
+        _socket.Dispose();
+        _cipher?.Dispose();
+    }
+
+    /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor does not.</summary>
+    private void ShutDown()
+    {
         try
         {
-            // This wakes a thread that is blocked in a receive; closing the descriptor does not.
             _socket.Shutdown(SocketShutdown.Both);
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
             // The other side has already closed it.
         }
-
-        _socket.Dispose();
-        _cipher?.Dispose();
     }
-
-    private static bool Names(X509Certificate2 certificate, string host) =>
-        Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host, allowWildcards: false, allowCommonName: false);
 
     private static void BeginConnect(Socket socket, IPEndPoint target)
     {

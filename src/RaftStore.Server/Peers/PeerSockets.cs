@@ -14,6 +14,9 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
     /// <summary>This node's certificates now; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
+    /// <summary>Certificates with one of these names are accepted as those of members that this node does not know yet.</summary>
+    public IReadOnlyList<string> TrustedNames { get; init; } = [];
+
     /// <summary>Connects, and proves who this node is if certificates are used.</summary>
     /// <exception cref="SocketException">Nobody answered in time.</exception>
     /// <exception cref="HandshakeException">The other side has no certificate that this node trusts, or the other way round.</exception>
@@ -36,9 +39,9 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
     /// <inheritdoc cref="Connect"/>
     public void Encrypt(PeerSocket socket, bool isServer, int timeoutMs)
     {
-        if (Credentials is { } credentials)
+        if (certificates is not null)
         {
-            socket.Encrypt(credentials, isServer, timeoutMs);
+            socket.Encrypt(certificates, isServer, timeoutMs);
         }
     }
 }

@@ -12,7 +12,7 @@ namespace RaftStore.Server.Peers;
 /// A connection carries frames in one direction only, from the node that opened it. So two nodes that connect to each other at the same time need not agree
 /// on which connection to keep, and a break in one direction says nothing about the other. The configuration decides who the members are. A member that has
 /// left stays connected for a while, so that it learns that it was removed. A node that is not a member here but belongs to this cluster is answered too: it
-/// may have been added by entries that this node does not have yet.
+/// may have been added by entries that this node does not have yet (<see cref="MemberCheck"/>).
 /// </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
@@ -20,12 +20,6 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
     /// <summary>The most nodes to answer that are not members here; more than will join while one node is away.</summary>
     private const int GuestsMax = 16;
-
-    /// <summary>How long a member that has left stays connected, in milliseconds: longer than a leader keeps telling it that it was removed.</summary>
-    private const long FarewellMs = 30_000;
-
-    /// <summary>How often to look for members that have left, in milliseconds. One that was cut off and not told learns it from the handshake.</summary>
-    private const long FarewellLookMs = 5_000;
 
     private readonly Lock _gate = new();
     private readonly Func<Configuration> _members;
@@ -40,6 +34,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
     private ImmutableSortedDictionary<NodeId, string> _clientAddresses;
     private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
+    private volatile Configuration? _newest;
     private OutgoingSetting? _setting;
     private bool _isStopped;
 
@@ -61,7 +56,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         _meter = sockets.Meter;
         _log = log;
         _clientAddresses = ImmutableSortedDictionary<NodeId, string>.Empty.Add(self.Id, self.ClientAddress);
-        _farewells = new Timer(_ => CloseLeft(), state: null, FarewellLookMs, FarewellLookMs);
+        _farewells = new Timer(_ => CloseLeft(), state: null, limits.FarewellLookMs, limits.FarewellLookMs);
     }
 
     /// <summary>This node.</summary>
@@ -69,6 +64,9 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
     /// <summary>The members as of the last applied entry.</summary>
     public Configuration Members => _members();
+
+    /// <summary>The members as of the last entry in the log.</summary>
+    public Configuration Newest => _newest ?? Members;
 
     /// <summary>The members' client addresses, as learned from handshakes.</summary>
     public ImmutableSortedDictionary<NodeId, string> ClientAddresses => Volatile.Read(ref _clientAddresses);
@@ -98,6 +96,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                 return;
             }
 
+            _newest = configuration;
             foreach (Member member in configuration.Members)
             {
                 if (member.Id != Self.Id)
@@ -108,7 +107,12 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
             foreach (PeerLink link in _links.Values)
             {
-                if (!configuration.IsMember(link.Peer.Id) && !link.IsGuest && link.LeftMs < 0)
+                if (configuration.IsMember(link.Peer.Id))
+                {
+                    // A new leader may have overwritten the entry that removed it.
+                    link.LeftMs = -1;
+                }
+                else if (!link.IsGuest && link.LeftMs < 0)
                 {
                     link.LeftMs = Environment.TickCount64;
                 }
@@ -295,7 +299,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             foreach (PeerLink link in _links.Values)
             {
                 bool isSilentGuest = link.IsGuest && Array.TrueForAll(link.Incoming, socket => socket is null);
-                bool hasLeft = link.LeftMs >= 0 && Environment.TickCount64 - link.LeftMs >= FarewellMs;
+                bool hasLeft = link.LeftMs >= 0 && Environment.TickCount64 - link.LeftMs >= _limits.FarewellMs;
                 if (isSilentGuest || hasLeft)
                 {
                     closed.Add(link);
@@ -352,7 +356,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
     /// <summary>Addresses to try for a peer; the one from its own handshake comes last. A node that moved must be reachable before the configuration has its
     /// new address. A wrong address does no harm, because the handshake checks the cluster and both ids.</summary>
-    private IReadOnlyList<string> AddressesOf(Member peer)
+    public IReadOnlyList<string> AddressesOf(Member peer)
     {
         IReadOnlyList<string> said = _addressesOf(peer);
         string? heard = Volatile.Read(ref _heardAddresses).GetValueOrDefault(peer.Id);

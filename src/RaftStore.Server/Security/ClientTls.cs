@@ -1,24 +1,75 @@
+using System.Net.Security;
 using System.Security.Authentication;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using RaftStore.Server.Hosting;
 using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Security;
 
-/// <summary>TLS for clients.</summary>
-internal static class ClientTls
+/// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the authority of the client's certificate is removed.</summary>
+internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
 {
-    /// <summary>Options that use the newest certificates for every connection.</summary>
-    public static HttpsConnectionAdapterOptions OptionsFor(TlsFiles files, ServerSettings settings) => new()
+    /// <summary>Makes an address use it.</summary>
+    public void AddTo(ListenOptions endpoint)
     {
-        ServerCertificate = files.Current.Certificate.TargetCertificate,
-        SslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
-        ClientCertificateMode = files.Current.Authorities is null ? ClientCertificateMode.NoCertificate
-            : settings.RequiresClientCertificates ? ClientCertificateMode.RequireCertificate : ClientCertificateMode.AllowCertificate,
-        OnAuthenticate = (_, connection) =>
+        endpoint.Use(next => connection =>
         {
-            TlsCredentials current = files.Current;
-            connection.ServerCertificateContext = current.Certificate;
-            connection.CertificateChainPolicy = current.TrustOnlyAuthorities();
-        },
-    };
+            InputOf(connection).IsExpensive = true;
+            return next(connection);
+        });
+        endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = handshake => new(OptionsFor(handshake.Connection)) });
+        endpoint.Use(next => connection =>
+        {
+            InputOf(connection).IsExpensive = false;
+            return connection.Features.Get<Trusted>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
+        });
+    }
+
+    private static ClientInput InputOf(ConnectionContext connection) => (ClientInput)connection.Features.GetRequiredFeature<ClientOutput>().Input;
+
+    private SslServerAuthenticationOptions OptionsFor(ConnectionContext connection)
+    {
+        TlsCredentials current = files.Current;
+        return new SslServerAuthenticationOptions
+        {
+            ServerCertificateContext = current.Certificate,
+            EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+            ClientCertificateRequired = current.Authorities is not null,
+            CertificateChainPolicy = current.TrustOnlyAuthorities(),
+            RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
+            {
+                if (certificate is null)
+                {
+                    return !settings.RequiresClientCertificates;
+                }
+
+                connection.Features.Set(new Trusted(files.Trust.EndOf(chain)));
+                return errors == SslPolicyErrors.None;
+            },
+        };
+    }
+
+    private async Task CloseIfDistrustedAsync(ConnectionContext connection, ConnectionDelegate next, CancellationToken distrusted)
+    {
+        Task serving = next(connection);
+        await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!serving.IsCompleted)
+        {
+            // The client may have a new certificate by now, so requests under way get their answers. Streams never end by themselves.
+            connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().RequestClose();
+            if (await Task.WhenAny(serving, Task.Delay(settings.RequestTimeoutMs, CancellationToken.None)) != serving)
+            {
+                connection.Abort();
+            }
+        }
+
+        await serving;
+    }
+
+    /// <summary>The feature of a connection whose client has a certificate.</summary>
+    private sealed record Trusted(CancellationToken End);
 }

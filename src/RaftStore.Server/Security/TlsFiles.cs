@@ -46,6 +46,7 @@ internal sealed class TlsFiles : IDisposable
             throw new SettingsException($"The certificate for {purpose} cannot be used: {Describe(e)} Check {_paths.Certificate} and {_paths.Key}.");
         }
 
+        Trust.Replace(_current.Authorities);
         SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
         _timer = new Timer(_ => Look(), state: null, LookPeriod, LookPeriod);
     }
@@ -55,6 +56,9 @@ internal sealed class TlsFiles : IDisposable
 
     /// <summary>The certificates in use. Ask again for every connection.</summary>
     public TlsCredentials Current => Volatile.Read(ref _current);
+
+    /// <summary>Ends the connections of an authority that was removed.</summary>
+    public AuthorityTrust Trust { get; } = new(grace: 2 * LookPeriod);
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
@@ -74,6 +78,7 @@ internal sealed class TlsFiles : IDisposable
             (_seen, _retryAt) = (now, DateTime.MaxValue);
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
+            Trust.Replace(next.Authorities);
             Volatile.Write(ref _current, next);
             SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
         }

@@ -112,6 +112,9 @@ public sealed record ServerSettings
     /// <summary><c>--peer-tls-cert</c> and the like: the certificates for the other nodes; null for none.</summary>
     public TlsPaths? PeerTls { get; init; }
 
+    /// <summary>The names in the certificates of members that joined while this node was away.</summary>
+    public ImmutableArray<string> TrustedPeers { get; init; } = [];
+
     /// <summary>True if <c>--insecure</c> allowed an address that other machines can reach.</summary>
     public bool IsInsecure { get; init; }
 }

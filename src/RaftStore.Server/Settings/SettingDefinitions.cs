@@ -60,6 +60,8 @@ internal static class SettingDefinitions
             + "talk without TLS."),
         new("peer-tls-key", "FILE", "The key of --peer-tls-cert. Default: none."),
         new("peer-tls-ca", "FILE", "The authorities of the other nodes' certificates. Default: none."),
+        new("peer-trust", "NAME,...", "Accepts these certificate names as members that joined while this node was away. Only needed if every other member "
+            + "that it knows is gone. Default: none."),
         new("login-ttl", "DURATION", "How long a login lasts: 1s to 500h. Then clients log in again. Default: 12h."),
         new("audit-log", "FILE",
             "Writes a line for each request to this file: who, from where, what, which keys, and how it ended. It never has a value. Default: none."),

@@ -90,6 +90,7 @@ internal static class SettingsLoader
             Tls = TlsSettings.ForClients(reader, listen),
             RequiresClientCertificates = knowsClients,
             PeerTls = peerTls,
+            TrustedPeers = [.. TlsSettings.TrustedPeers(reader)],
             JoinToken = reader.FileText("join-token-file"),
             Audit = AuditSettings.Read(reader),
             EtcdProgressMs = reader.DurationMs("etcd-progress-interval", 2000, 100, 60 * 60 * 1000),

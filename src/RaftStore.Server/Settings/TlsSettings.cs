@@ -21,6 +21,19 @@ internal static class TlsSettings
     /// <exception cref="SettingsException">One is missing.</exception>
     public static TlsPaths? ForPeers(SettingsReader reader) => Read(reader, "peer-tls-cert", "peer-tls-key", "peer-tls-ca", needsAuthorities: true);
 
+    /// <summary>The names in <c>--peer-trust</c>.</summary>
+    /// <exception cref="SettingsException">No certificate can have one of them.</exception>
+    public static string[] TrustedPeers(SettingsReader reader)
+    {
+        string[] names = reader.List("peer-trust");
+        if (Array.Find(names, name => Uri.CheckHostName(name) == UriHostNameType.Unknown) is { } wrong)
+        {
+            throw reader.Refuse("peer-trust", $"has '{wrong}': use a DNS name or IP address from the member's certificate, without a port.");
+        }
+
+        return names.Length == 0 || reader.Has("peer-tls-ca") ? names : throw reader.Refuse("peer-trust", "has no effect without --peer-tls-ca: leave it out.");
+    }
+
     /// <summary>Whether clients must have a certificate.</summary>
     /// <exception cref="SettingsException">Nobody could check them.</exception>
     public static bool RequiresClientCertificates(SettingsReader reader)

@@ -78,7 +78,7 @@ public sealed class NodeHost : IAsyncDisposable
         // Leave time for several keep-alives, however short the election timeout is.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.UpperElectionTimeoutMs };
         _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
-            new PeerSockets(new PeerMeter(), _peerCertificates), loggers.CreateLogger("RaftStore.Server.Peers"));
+            new PeerSockets(new PeerMeter(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Server.Peers"));
         if (settings.InjectsFaults)
         {
             ILogger faultLog = loggers.CreateLogger("RaftStore.Server.Faults");

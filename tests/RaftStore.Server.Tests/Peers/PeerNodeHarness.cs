@@ -24,9 +24,9 @@ internal sealed class PeerNodeHarness : IDisposable
     private readonly PeerListener _listener;
 
     private PeerNodeHarness(Configuration members, NodeId id, PeerLimits limits, Func<Member, string> addressOf, Func<PeerReception, PeerSockets,
-        PeerListener> listen, TlsFiles? certificates)
+        PeerListener> listen, TlsFiles? certificates, string[] trusted)
     {
-        PeerSockets sockets = new(Meter, certificates);
+        PeerSockets sockets = new(Meter, certificates) { TrustedNames = trusted };
         Applied = members;
         Member me = members.Find(id)!;
         PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress);
@@ -35,7 +35,7 @@ internal sealed class PeerNodeHarness : IDisposable
             limits, sockets, NullLogger.Instance);
         _reception = new PeerReception(self,
             (_, _) => new NodeSighting { Name = me.Name, Stage = NodeStage.Formed, Life = 7, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
-            limits, Meter, NullLogger.Instance);
+            limits, sockets, NullLogger.Instance);
         _reception.Open(formation);
         _listener = listen(_reception, sockets);
         Port = _listener.Port;
@@ -70,10 +70,10 @@ internal sealed class PeerNodeHarness : IDisposable
 
     /// <summary>Makes a node that listens; see <see cref="Dial"/>.</summary>
     public static PeerNodeHarness Listen(Configuration members, uint id, PeerLimits? limits = null, int port = 0, Func<Member, string>? addressOf = null,
-        TlsFiles? certificates = null) =>
+        TlsFiles? certificates = null, string[]? trusted = null) =>
         new(members, new NodeId(id), limits ?? Limits, addressOf ?? (member => member.PeerAddress),
             (reception, sockets) => new PeerListener($"127.0.0.1:{port}", reception, Limits, sockets, NullLogger.Instance, failure => throw failure),
-            certificates);
+            certificates, trusted ?? []);
 
     /// <summary>Members whose addresses are known only once they listen.</summary>
     public static Configuration Members(int count) =>

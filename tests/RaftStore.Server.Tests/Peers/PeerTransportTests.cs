@@ -44,6 +44,21 @@ public sealed class PeerTransportTests
         }
     }
 
+    // Defect: its connections were closed half a minute later, although it was a member again.
+    [Fact]
+    public void Member_WhoseRemovalIsOverwritten_StaysConnected()
+    {
+        using PeerNodeHarness node = PeerNodeHarness.Listen(
+            PeerNodeHarness.Members(3), 1, PeerNodeHarness.Limits with { FarewellMs = 200, FarewellLookMs = 20 });
+        node.Dial();
+
+        node.Transport.Follow(PeerNodeHarness.Members(1));
+        node.Transport.Follow(PeerNodeHarness.Members(2));
+
+        Eventually.True(() => node.Transport.NameOf(new NodeId(3)) is null, "the member that has really left is forgotten");
+        Assert.Equal("n2", node.Transport.NameOf(new NodeId(2)));
+    }
+
     [Fact]
     public void Channel_FramesOfEverySize_ArriveWholeAndInOrder()
     {

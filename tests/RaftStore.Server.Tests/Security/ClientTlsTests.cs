@@ -54,11 +54,52 @@ public sealed class ClientTlsTests : IDisposable
         using TestAuthority foreign = new();
         using HttpClient known = Client(server, _authority.Issue("me", "me"));
         using HttpClient unknown = Client(server, foreign.Issue("me", "me"));
+        using HttpClient expired = Client(server, _authority.Issue("old", "me", isExpired: true));
         using HttpClient nobody = Client(server);
 
         Assert.Equal(HttpStatusCode.OK, (await known.GetAsync("/livez")).StatusCode);
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => unknown.GetStringAsync("/livez"));
+        await Assert.ThrowsAnyAsync<HttpRequestException>(() => expired.GetStringAsync("/livez"));
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => nobody.GetStringAsync("/livez"));
+    }
+
+    [Fact]
+    public async Task Authority_Removed_EndsOnlyItsOwnClientsStreams()
+    {
+        using TestAuthority old = new("old");
+        await File.AppendAllTextAsync(old.AuthorityPath, "\n" + await File.ReadAllTextAsync(_authority.AuthorityPath));
+        await using TestServer server = Start(_authority.Issue("server", "localhost"), ("tls-client-ca", old.AuthorityPath));
+        using HttpClient leaving = Client(server, old.Issue("me", "me"));
+        using HttpClient staying = Client(server, _authority.Issue("me", "me"));
+        await TestServer.UntilAsync(async () => (await staying.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        using StreamReader ended = new(await leaving.GetStreamAsync("/v1/watch?key=k"));
+        using StreamReader open = new(await staying.GetStreamAsync("/v1/watch?key=k"));
+
+        File.Copy(_authority.AuthorityPath, old.AuthorityPath, overwrite: true);
+
+        await Assert.ThrowsAnyAsync<IOException>(() => ended.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(2)));
+        await Assert.ThrowsAnyAsync<HttpRequestException>(() => leaving.GetStringAsync("/livez"));
+        (await staying.PutAsync("/v1/kv/k", content: null)).EnsureSuccessStatusCode();
+        while (await open.ReadLineAsync() is not "event: change" and var line)
+        {
+            Assert.NotNull(line);
+        }
+    }
+
+    [Fact]
+    public async Task Http2_FloodOfPings_IsClosed()
+    {
+        await using TestServer server = Start(_authority.Issue("server", "localhost"));
+        using TcpClient connection = new("127.0.0.1", server.BaseAddress.Port);
+        await using SslStream tls = new(connection.GetStream());
+        await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
+        {
+            TargetHost = "localhost",
+            CertificateChainPolicy = _authority.Policy,
+            ApplicationProtocols = [SslApplicationProtocol.Http2],
+        });
+
+        await Limits.FrameBudgetTests.AssertFloodIsClosedAsync(tls);
     }
 
     [Fact]

@@ -64,20 +64,66 @@ public sealed class PeerTlsTests : IDisposable
         Assert.Single(cluster.Names.Select(name => cluster[name].Cluster).Distinct());
     }
 
-    // Defect: a node that was away did not yet know the leader, and took it for the founder whose name it had been given.
+    [Theory]
+    [InlineData("n4", "n4")]
+    [InlineData("n3", "localhost")] // Defect: it was taken for the founder whose name it had been given.
+    public void Newcomer_OnAnotherMembersList_IsAccepted(string name, string certificate) =>
+        Assert.True(IsAcceptedByNodeThatWasAway(With(name, "localhost:1"), certificate, witnessList: With(name, "localhost:1")));
+
     [Fact]
-    public void Member_WithTheNameOfAFounder_IsKnownByItsOwnHost()
+    public void Newcomer_OnNobodysList_GetsNowhere() =>
+        Assert.False(IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: PeerNodeHarness.Members(3)));
+
+    [Fact]
+    public void Newcomer_ClaimsAListedNameWithItsOwnHost_GetsNowhere() =>
+        Assert.False(IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "localhost", witnessList: With("n4", "127.0.0.4:1")));
+
+    [Fact]
+    public void Newcomer_ListedByAFalseWitness_GetsNowhere() =>
+        Assert.False(IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: With("n4", "localhost:1"), witnessCertificate: "n4"));
+
+    [Theory]
+    [InlineData("n4", true)]
+    [InlineData("n5", false)]
+    public void Newcomer_OnNobodysList_IsAcceptedIfTheOperatorNamesIt(string trusted, bool isAccepted) =>
+        Assert.Equal(isAccepted, IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: PeerNodeHarness.Members(3), trusted: [trusted]));
+
+    [Fact]
+    public void Authority_Removed_EndsOpenConnections()
     {
-        Configuration before = PeerNodeHarness.Members(2);
-        Configuration now = new([before.Find(new NodeId(1))!, new Member(new NodeId(3), "n2", "localhost:1", "")]);
-        using PeerNodeHarness away = PeerNodeHarness.Listen(before, 1, certificates: Of("n1"));
-        using PeerNodeHarness successor = PeerNodeHarness.Listen(now, 3, addressOf: _ => $"localhost:{away.Port}", certificates: Of("localhost"));
+        using TestAuthority next = new("next");
+        (PeerNodeHarness one, PeerNodeHarness two) = Pair(Of("n1"), Of("n2"));
+        using (one)
+        using (two)
+        {
+            Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
 
+            File.Copy(next.AuthorityPath, _authority.AuthorityPath, overwrite: true);
+
+            Eventually.True(() => one.CountEvents("lost") >= 3 && two.CountEvents("lost") >= 3, "every channel is closed");
+        }
+    }
+
+    /// <summary>The list in which member 4 has replaced member 3.</summary>
+    private static Configuration With(string name, string address) =>
+        new([.. PeerNodeHarness.Members(2).Members, new Member(new NodeId(4), name, address, "")]);
+
+    /// <summary>Lets member 4 dial member 1, which only knows members 1 to 3. Member 2 is the witness.</summary>
+    private bool IsAcceptedByNodeThatWasAway(
+        Configuration claimed, string certificate, Configuration witnessList, string witnessCertificate = "n2", string[]? trusted = null)
+    {
+        using PeerNodeHarness witness = PeerNodeHarness.Listen(witnessList, 2, certificates: Of(witnessCertificate));
+        using PeerNodeHarness away = PeerNodeHarness.Listen(
+            PeerNodeHarness.Members(3), 1, addressOf: Only(witness), certificates: Of("n1"), trusted: trusted);
+        using PeerNodeHarness newcomer = PeerNodeHarness.Listen(claimed, 4, addressOf: Only(away), certificates: Of(certificate));
+        witness.Dial();
         away.Dial();
-        successor.Dial();
+        newcomer.Dial();
 
-        Eventually.True(() => successor.CountEvents("connected") >= 3, "every channel is connected");
-        Assert.Equal(0, away.Meter.Snapshot.HandshakesRefused);
+        Eventually.True(() => newcomer.CountEvents("connected") > 0 || away.Meter.Snapshot.HandshakesRefused >= 20, "it is accepted, or refused many times");
+        return newcomer.CountEvents("connected") > 0;
+
+        static Func<Member, string> Only(PeerNodeHarness node) => member => $"localhost:{(member.Id == node.Transport.Self.Id ? node.Port : 1)}";
     }
 
     private static (PeerNodeHarness One, PeerNodeHarness Two) Pair(TlsFiles first, TlsFiles? second)

@@ -154,6 +154,8 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--enable-fault-injection --listen https://10.1.2.3:1 --tls-cert a --tls-key b --tls-client-ca c --tls-client-auth required", "--insecure")]
     [InlineData("--tls-cert a", "--tls-key is missing: --tls-cert needs it.")]
     [InlineData("--peer-tls-cert a --peer-tls-key b", "--peer-tls-ca is missing")]
+    [InlineData("--peer-trust n4", "has no effect without --peer-tls-ca")]
+    [InlineData("--peer-trust n4:7500", "without a port")]
     [InlineData("--tls-cert a --tls-key b --tls-client-auth required", "--tls-client-ca")]
     [InlineData("--listen http://localhost:0", "two addresses")]
     [InlineData("--listen http://0.0.0.0:7400", "--listen 0.0.0.0 is open to other machines: use 127.0.0.1, or --tls-cert, or --insecure.")]

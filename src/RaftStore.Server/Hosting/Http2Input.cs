@@ -1,0 +1,72 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using RaftStore.Server.Limits;
+
+namespace RaftStore.Server.Hosting;
+
+/// <summary>Shows what the server reads from an HTTP/2 connection to a <see cref="FrameBudget"/>, and closes the connection if that is spent.</summary>
+internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output) : PipeReader, IDuplexPipe
+{
+    private readonly FrameBudget _budget = new();
+    private ReadOnlySequence<byte> _read;
+
+    /// <inheritdoc/>
+    public PipeReader Input => this;
+
+    /// <inheritdoc/>
+    public PipeWriter Output => transport.Output;
+
+    /// <summary>Inserts itself before the server if the connection uses HTTP/2.</summary>
+    public static void Attach(ConnectionContext connection)
+    {
+        if (connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8))
+        {
+            connection.Transport = new Http2Input(connection, connection.Transport, connection.Features.GetRequiredFeature<ClientOutput>());
+        }
+    }
+
+    /// <inheritdoc/>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        ReadResult result = await transport.Input.ReadAsync(cancellationToken);
+        _read = result.Buffer;
+        return result;
+    }
+
+    /// <inheritdoc/>
+    public override bool TryRead(out ReadResult result)
+    {
+        bool isThere = transport.Input.TryRead(out result);
+        _read = result.Buffer;
+        return isThere;
+    }
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        bool isFlood = !_budget.TryTake(_read.Slice(0, consumed), output.SentBytes, Environment.TickCount64);
+        _read = default;
+        transport.Input.AdvanceTo(consumed, examined);
+        if (isFlood)
+        {
+            connection.Abort();
+        }
+    }
+
+    /// <inheritdoc/>
+    public override void CancelPendingRead() => transport.Input.CancelPendingRead();
+
+    /// <inheritdoc/>
+    public override void Complete(Exception? exception = null) => transport.Input.Complete(exception);
+
+    /// <inheritdoc/>
+    public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
+}

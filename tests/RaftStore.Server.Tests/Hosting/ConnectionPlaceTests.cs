@@ -1,0 +1,23 @@
+using System.Runtime.CompilerServices;
+using System.Threading.RateLimiting;
+using RaftStore.Server.Hosting;
+
+namespace RaftStore.Server.Tests.Hosting;
+
+public sealed class ConnectionPlaceTests
+{
+    [Fact]
+    public void Place_OfAConnectionThatNeverEnds_IsGivenBack()
+    {
+        using ConcurrencyLimiter limit = new(new ConcurrencyLimiterOptions { PermitLimit = 2 });
+
+        TakeAndForget(limit);
+        GC.Collect();
+        GC.WaitForPendingFinalizers();
+
+        Assert.True(limit.AttemptAcquire(2).IsAcquired);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static void TakeAndForget(RateLimiter limit) => _ = new ConnectionPlace(limit.AttemptAcquire(), limit.AttemptAcquire());
+}
