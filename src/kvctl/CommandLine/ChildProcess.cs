@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 namespace RaftStore.Kvctl.CommandLine;
 
 /// <summary>Runs another program, and lets it clean up before it must end.</summary>
-internal static partial class ChildProcess
+internal static class ChildProcess
 {
     /// <summary>How long a program may take to end after Ctrl-C, which a terminal also sends to it.</summary>
     private static readonly TimeSpan TimeToEnd = TimeSpan.FromSeconds(20);
@@ -12,52 +12,43 @@ internal static partial class ChildProcess
     /// <summary>How long it may take after it has been told to end.</summary>
     private static readonly TimeSpan TimeToCleanUp = TimeSpan.FromSeconds(5);
 
-    /// <summary>Waits until a program ends.</summary>
+    private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>Waits until a program ends. If it is told to end, so are the processes that it has started.</summary>
     /// <param name="interrupted">Cancelled by Ctrl-C, or when kvctl is told to end.</param>
     /// <param name="lost">Cancelled when the program must not go on.</param>
     /// <returns>Its exit code; null if it had to end because of <paramref name="lost"/>.</returns>
     public static async Task<int?> WaitAsync(Process process, CancellationToken interrupted, CancellationToken lost)
     {
-        using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Tell(process));
+        ProcessTree tree = new(process);
+        using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate());
         using var end = CancellationTokenSource.CreateLinkedTokenSource(interrupted, lost);
-        if (await HasEndedAsync(process, Timeout.InfiniteTimeSpan, end.Token)
-            || (interrupted.IsCancellationRequested && await HasEndedAsync(process, TimeToEnd, lost)))
+        await process.WaitForExitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (await HasEndedAsync(tree, TimeToEnd, lost))
         {
             return process.ExitCode;
         }
 
-        Tell(process);
-        if (!await HasEndedAsync(process, TimeToCleanUp, CancellationToken.None))
+        tree.Terminate();
+        if (!await HasEndedAsync(tree, TimeToCleanUp, CancellationToken.None))
         {
-            process.Kill(entireProcessTree: true);
+            tree.Kill();
             await process.WaitForExitAsync(CancellationToken.None);
         }
 
         return lost.IsCancellationRequested ? null : process.ExitCode;
     }
 
-    private static async Task<bool> HasEndedAsync(Process process, TimeSpan patience, CancellationToken end)
+    private static async Task<bool> HasEndedAsync(ProcessTree tree, TimeSpan patience, CancellationToken end)
     {
-        try
+        for (var waited = Stopwatch.StartNew(); tree.IsRunning; await Task.Delay(LookPeriod, CancellationToken.None))
         {
-            await process.WaitForExitAsync(end).WaitAsync(patience, CancellationToken.None);
-            return true;
+            if (end.IsCancellationRequested || waited.Elapsed >= patience)
+            {
+                return false;
+            }
         }
-        catch (Exception e) when (e is OperationCanceledException or TimeoutException)
-        {
-            return false;
-        }
-    }
 
-    private static void Tell(Process process)
-    {
-        const int Terminate = 15;
-        if (!process.HasExited)
-        {
-            _ = Kill(process.Id, Terminate);
-        }
+        return true;
     }
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Kill(int pid, int signal);
 }

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using RaftStore.Kvctl.CommandLine;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Commands;
@@ -41,6 +43,20 @@ public sealed class LockCommandTests
         Assert.Equal(127, ran.Code);
         Assert.Contains("/no/such/program", ran.Error, StringComparison.Ordinal);
         Assert.Equal("DELETE", server.Requests[^1].Method);
+    }
+
+    // Defect: only the shell ended, and the job that it had started ran on beside the next holder's.
+    [Fact]
+    public async Task Lock_Lost_EndsTheCommandsChildrenToo()
+    {
+        ProcessStartInfo script = new("sh", ["-c", "sh -c 'echo begun; exec cat'; echo done"]) { RedirectStandardInput = true, RedirectStandardOutput = true };
+        using Process shell = Process.Start(script)!;
+        Assert.Equal("begun", await shell.StandardOutput.ReadLineAsync());
+
+        Assert.Null(await ChildProcess.WaitAsync(shell, CancellationToken.None, lost: new CancellationToken(canceled: true)));
+
+        // The output ends when the last process that has it is gone.
+        Assert.Empty(await shell.StandardOutput.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)));
     }
 
     private static Task<Shell.Ran> RunAsync(ScriptedServer server, params string[] args) =>
