@@ -17,6 +17,7 @@ internal sealed class Session : IDisposable
 
     private RaftStoreClient? _client;
 
+    private readonly Lazy<SslClientAuthenticationOptions?> _tls;
     private readonly Lazy<AuthenticationHeaderValue?> _authorization;
 
     public Session(ParseResult parsed, GlobalOptions options, CommandIo io)
@@ -27,7 +28,7 @@ internal sealed class Session : IDisposable
         Consistency = options.Consistency(parsed);
         Timeout = options.Timeout(parsed);
         Target target = options.Target(parsed, io);
-        Tls = options.Tls(parsed, io, target.Context?.Authorities);
+        _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.Authorities));
         ClusterId = target.ClusterId;
         Endpoints = target.Endpoints;
         EndpointsAreGiven = target.AreGiven;
@@ -46,7 +47,7 @@ internal sealed class Session : IDisposable
     public TimeSpan Timeout { get; }
 
     /// <summary>How to use TLS; null for the system's way.</summary>
-    public SslClientAuthenticationOptions? Tls { get; }
+    public SslClientAuthenticationOptions? Tls => _tls.Value;
 
     /// <summary>Whether the user has given a certificate of their own.</summary>
     public bool HasCertificate => Tls?.ClientCertificateContext is not null;

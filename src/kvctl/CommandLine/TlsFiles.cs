@@ -43,8 +43,12 @@ internal static class TlsFiles
 
         if (certificate is not null)
         {
-            tls.ClientCertificateContext = SslStreamCertificateContext.Create(
-                Load(names.Certificate, certificate, () => X509Certificate2.CreateFromPemFile(certificate, key)), additionalCertificates: null);
+            tls.ClientCertificateContext = Load(names.Certificate, certificate, () =>
+            {
+                X509Certificate2Collection chain = [];
+                chain.ImportFromPemFile(certificate);
+                return SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(certificate, key), [.. chain.Skip(1)], offline: true);
+            });
         }
 
         return tls;

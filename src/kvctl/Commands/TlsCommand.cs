@@ -34,12 +34,12 @@ internal static class TlsCommand
         Command init = CreateIssuing(
             "init", "A node's --name.",
             "Makes an authority (ca.crt, ca.key) and two certificates for each node: NAME.crt for its clients, and NAME-peer.crt for the other nodes. Files "
-            + "that exist stay, so run it again for new nodes; to renew a certificate, delete it first. Keep ca.key in a safe place: it can make certificates "
-            + "that the whole cluster trusts.",
+            + "that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a safe place: "
+            + "it can make certificates that the whole cluster trusts.",
             options, io, (session, authority, directory, name, days) =>
             {
-                Issue(authority, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerUse);
-                Issue(authority, Path.Combine(directory, name + "-peer"), name, [name], days, ServerUse, ClientUse);
+                Issue(session, authority, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerUse);
+                Issue(session, authority, Path.Combine(directory, name + "-peer"), name, [name], days, ServerUse, ClientUse);
             });
         init.Add(hosts);
         return new Command("tls", "Certificates.")
@@ -48,7 +48,8 @@ internal static class TlsCommand
             CreateIssuing(
                 "client", "The user's name.",
                 "Makes certificates for users and programs, NAME.crt, with the authority of kvctl tls init. No node can use them.",
-                options, io, (_, authority, directory, name, days) => Issue(authority, Path.Combine(directory, name), name, [], days, ClientUse)),
+                options, io,
+                (session, authority, directory, name, days) => Issue(session, authority, Path.Combine(directory, name), name, [], days, ClientUse)),
         };
     }
 
@@ -124,10 +125,11 @@ internal static class TlsCommand
         }
     }
 
-    private static void Issue(X509Certificate2 authority, string path, string name, IEnumerable<string> hosts, int days, params Oid[] uses)
+    private static void Issue(Session session, X509Certificate2 authority, string path, string name, IEnumerable<string> hosts, int days, params Oid[] uses)
     {
         if (File.Exists(path + ".crt"))
         {
+            session.Note($"tls: {path}.crt stays as it is. To replace it, delete it first");
             return;
         }
 

@@ -97,7 +97,8 @@ internal static class Failures
         { Type: RaftStoreException.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
         { Type: RaftStoreException.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
-            failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Name the cluster's authority with --cacert." : "",
+            failure.Message.Contains("NameMismatch", StringComparison.Ordinal) ? " Use a host that it names, or make a new one with tls init --hosts."
+            : failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Name the cluster's authority with --cacert." : "",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } => " If the cluster uses TLS, use https://.",
         { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
         { Status: null, Outcome: Outcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
