@@ -9,7 +9,7 @@ namespace RaftStore.Server.Peers;
 internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
     /// <summary>Room for <see cref="ConfigurationCodec.MembersMax"/> members with the longest names and addresses.</summary>
-    private const int AnswerBytesMax = 4 << 20;
+    public const int AnswerBytesMax = 4 << 20;
 
     private readonly Lock _asking = new();
     private volatile Configuration[] _heard = [];

@@ -23,12 +23,10 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly PeerChannel _channel;
     private readonly Func<IReadOnlyList<string>> _addresses;
     private readonly Func<NodeId, string> _standingOf;
-    private readonly PeerIdentity _self;
+    private readonly PeerDialer _dialer;
     private readonly PeerLimits _limits;
-    private readonly PeerSockets _sockets;
     private readonly PeerMeter _meter;
     private readonly PeerEvents _events;
-    private readonly Action<NodeId, string> _learnClientAddress;
     private readonly ILogger _log;
     private readonly Thread _thread;
 
@@ -38,7 +36,6 @@ internal sealed class OutgoingConnection : IDisposable
     private bool _isBroken;
     private bool _isStopped;
     private bool _mayBeOver;
-    private string? _lastTrouble;
 
     /// <summary>Makes the channel; does not connect yet.</summary>
     /// <param name="self">This node.</param>
@@ -50,16 +47,14 @@ internal sealed class OutgoingConnection : IDisposable
     public OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> addresses,
         Func<NodeId, string> standingOf, OutgoingSetting setting)
     {
-        _self = self;
+        _dialer = new PeerDialer(self, peer, channel, standingOf, setting);
         _peer = peer;
         _channel = channel;
         _addresses = addresses;
         _standingOf = standingOf;
         _limits = setting.Limits;
-        _sockets = setting.Sockets;
         _meter = setting.Sockets.Meter;
         _events = setting.Events;
-        _learnClientAddress = setting.LearnClientAddress;
         _log = setting.Log;
         _queue = new SendQueue(PeerLimits.QueueBytesMax(channel));
         _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
@@ -161,8 +156,10 @@ internal sealed class OutgoingConnection : IDisposable
                 continue;
             }
 
+            PeerLog.Connected(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), _channel, socket.Remote);
+            _events.Connected(_peer.Id, _channel);
             long connectedMs = Environment.TickCount64;
-            string why = SendUntilLost(socket);
+            string why = SendUntilLost(ref socket, address);
             if (Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
@@ -177,71 +174,49 @@ internal sealed class OutgoingConnection : IDisposable
 
     private PeerSocket? TryConnect(string address)
     {
-        PeerSocket? socket = null;
-        try
+        PeerSocket? socket = _dialer.TryDial(address);
+        lock (_gate)
         {
-            socket = _sockets.Connect(PeerAddress.Parse(address).Resolve(), _limits.ConnectTimeoutMs);
-            socket.CheckIsOf(_peer.Name, address);
-            PeerHello hello = HandshakeRules.MakeHello(_self, _peer, _channel);
-            socket.SendAll(HandshakeFrames.Encode(hello), _limits.HandshakeTimeoutMs);
-            PeerWelcome welcome = HandshakeFrames.ReadWelcome(socket, _limits.HandshakeTimeoutMs);
-            HandshakeRules.CheckWelcome(welcome, hello);
-            _learnClientAddress(_peer.Id, welcome.ClientAddress);
-            lock (_gate)
+            if (socket is null || _isStopped)
             {
-                if (_isStopped)
-                {
-                    socket.Dispose();
-                    return null;
-                }
-
-                _socket = socket;
-                _isBroken = false;
-                _mayBeOver = false;
-                _isSending = false;
+                socket?.Dispose();
+                return null;
             }
 
-            _lastTrouble = null;
-            PeerLog.Connected(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), _channel, socket.Remote);
-            _events.Connected(_peer.Id, _channel);
+            _socket = socket;
+            _isBroken = false;
+            _mayBeOver = false;
+            _isSending = false;
             return socket;
-        }
-        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
-        {
-            socket?.Dispose();
-            NoteTrouble(address, e);
-            if (e is HandshakeException { Refusal: HelloRefusal.Removed })
-            {
-                _events.Removed(e.Message);
-            }
-
-            return null;
         }
     }
 
-    private void NoteTrouble(string address, Exception e)
+    /// <summary>Replaces the connection without losing a frame, so that the authority of the old certificates can be removed. New frames wait in the queue
+    /// until the peer has read the old connection to its end.</summary>
+    /// <returns>Why the connection ended, or null.</returns>
+    private string? Renew(ref PeerSocket socket, string address)
     {
-        bool isNews = !string.Equals(_lastTrouble, e.Message, StringComparison.Ordinal);
-        _lastTrouble = e.Message;
-        if (!isNews || IsStopped)
+        lock (_gate)
         {
-            return;
+            _isSending = true;
+            _queue.TryAdd(new PeerFrame(FrameCutter.KeepAlive, []));
+            _queue.Gather(_pieces);
         }
 
-        // Log this for one channel only, and not at all if the peer is still forming.
-        if (_channel != PeerChannel.Control || e is HandshakeException { Refusal: HelloRefusal.Forming })
+        if (Drain(socket, staysSending: true) is not null || !socket.TryFinish(_limits.StallTimeoutMs) || TryConnect(address) is not { } next)
         {
-            PeerLog.NotYetConnected(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), _channel, address, e.Message);
+            return "it could not be opened again with the new certificates";
         }
-        else
-        {
-            PeerLog.DialFailed(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), address, e.Message);
-        }
+
+        socket.Dispose();
+        socket = next;
+        _wake.Set();
+        return null;
     }
 
     /// <summary>Sends until the connection ends.</summary>
     /// <returns>Why it ended.</returns>
-    private string SendUntilLost(PeerSocket socket)
+    private string SendUntilLost(ref PeerSocket socket, string address)
     {
         while (true)
         {
@@ -273,12 +248,18 @@ internal sealed class OutgoingConnection : IDisposable
             {
                 return why;
             }
+
+            if (_dialer.HasNewCertificates(address) && Renew(ref socket, address) is { } failure)
+            {
+                return failure;
+            }
         }
     }
 
     /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
+    /// <param name="staysSending">True to keep other threads from sending afterwards, too.</param>
     /// <returns>Why the connection ended, or null.</returns>
-    private string? Drain(PeerSocket socket)
+    private string? Drain(PeerSocket socket, bool staysSending = false)
     {
         while (true)
         {
@@ -310,7 +291,7 @@ internal sealed class OutgoingConnection : IDisposable
 
                 if (_queue.Count == 0)
                 {
-                    _isSending = false;
+                    _isSending = staysSending;
                     return null;
                 }
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Node.Handshakes;
 using RaftStore.Server.Security;
@@ -52,7 +53,8 @@ internal sealed class PeerCipher : IDisposable
                 {
                     ServerCertificateContext = credentials.Certificate,
                     ClientCertificateRequired = true,
-                    CertificateChainPolicy = credentials.TrustOnlyAuthorities(),
+                    AllowTlsResume = false,
+                    CertificateChainPolicy = PolicyOf(credentials),
                     EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
                 });
             }
@@ -61,7 +63,7 @@ internal sealed class PeerCipher : IDisposable
                 _stream.AuthenticateAsClient(new SslClientAuthenticationOptions
                 {
                     ClientCertificateContext = credentials.Certificate,
-                    CertificateChainPolicy = credentials.TrustOnlyAuthorities(),
+                    CertificateChainPolicy = PolicyOf(credentials),
                     EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
                 });
             }
@@ -139,6 +141,17 @@ internal sealed class PeerCipher : IDisposable
 
     /// <summary>Who a certificate belongs to is checked later: only the peer protocol tells who the other side claims to be.</summary>
     private static bool IsTrusted(SslPolicyErrors errors) => (errors & ~SslPolicyErrors.RemoteCertificateNameMismatch) == SslPolicyErrors.None;
+
+    /// <summary>A node's certificate must be good for both ends of a connection. Those of users, and those that serve clients, are good for one.</summary>
+    private static X509ChainPolicy PolicyOf(TlsCredentials credentials)
+    {
+        const string ServerUse = "1.3.6.1.5.5.7.3.1";
+        const string ClientUse = "1.3.6.1.5.5.7.3.2";
+        X509ChainPolicy policy = credentials.TrustOnlyAuthorities()!;
+        policy.ApplicationPolicy.Add(new Oid(ServerUse));
+        policy.ApplicationPolicy.Add(new Oid(ClientUse));
+        return policy;
+    }
 
     private void SendHeld(int timeoutMs)
     {

@@ -233,6 +233,21 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
+    /// <summary>Says that nothing more will be sent, and waits until the other side has read everything and closed its end.</summary>
+    /// <returns>False if something may be lost.</returns>
+    public bool TryFinish(int timeoutMs)
+    {
+        try
+        {
+            _socket.Shutdown(SocketShutdown.Send);
+            return ReceivePlain(stackalloc byte[1], timeoutMs) == 0;
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>Closes the connection and ends every wait on it. Any thread may call it, more than once.</summary>
     public void Dispose()
     {

@@ -104,6 +104,42 @@ public sealed class PeerTlsTests : IDisposable
         }
     }
 
+    // Defect: the connections still had the old certificates when their authority was removed, and forwarded writes were lost with them.
+    [Fact]
+    public void Certificate_ReplacedWhileFramesFlow_IsUsedWithoutLosingOne()
+    {
+        TlsFiles own = Of("n1");
+        (PeerNodeHarness one, PeerNodeHarness two) = Pair(own, Of("n2"));
+        using (one)
+        using (two)
+        {
+            Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
+            List<int> sent = [];
+
+            Of("n1").Dispose();
+            own.Look();
+            Eventually.True(() => SendSome() && Accepted() >= 6, "every channel is opened again");
+
+            Eventually.True(() => two.Received.Count == sent.Count, "all frames have arrived");
+            Assert.Equal(sent, two.Received.Select(received => received.Frame.Length));
+            Assert.Equal((3, 0), (one.CountEvents("connected"), one.CountEvents("lost")));
+
+            int Accepted() => two.Log.Lines.Count(line => line.Contains(") connected for ", StringComparison.Ordinal));
+
+            bool SendSome()
+            {
+                for (int i = 0; i < 50; i++)
+                {
+                    PeerFrame frame = TestFrames.Whole(40 + (sent.Count % 100), mark: 1);
+                    sent.Add(frame.LengthBytes);
+                    Assert.True(one.Transport.Send(new NodeId(2), PeerChannel.Bulk, frame));
+                }
+
+                return true;
+            }
+        }
+    }
+
     /// <summary>The list in which member 4 has replaced member 3.</summary>
     private static Configuration With(string name, string address) =>
         new([.. PeerNodeHarness.Members(2).Members, new Member(new NodeId(4), name, address, "")]);

@@ -1,0 +1,75 @@
+using System.Net.Sockets;
+using RaftStore.Node;
+using RaftStore.Node.Handshakes;
+using RaftStore.Raft;
+using RaftStore.Server.Security;
+
+namespace RaftStore.Server.Peers;
+
+/// <summary>Opens the connections of one channel to one peer, and logs why it cannot. It blocks. One thread.</summary>
+/// <param name="standingOf">What a log line adds after a node's id.</param>
+internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> standingOf, OutgoingSetting setting)
+{
+    private TlsCredentials? _credentials;
+    private string? _lastTrouble;
+
+    /// <summary>Connects and shakes hands.</summary>
+    /// <returns>Null if that failed.</returns>
+    public PeerSocket? TryDial(string address) => TryGreet(address, HandshakeRules.MakeHello(self, peer, channel));
+
+    /// <summary>True, once, if this node's certificates have changed since it dialled, and the peer accepts the new ones.</summary>
+    public bool HasNewCertificates(string address)
+    {
+        using PeerSocket? trial = ReferenceEquals(_credentials, setting.Sockets.Credentials)
+            ? null : TryGreet(address, HandshakeRules.MakeHello(self, peer, channel) with { Channel = HelloChannel.Inquiry });
+        return trial is not null;
+    }
+
+    private PeerSocket? TryGreet(string address, PeerHello hello)
+    {
+        PeerSocket? socket = null;
+        try
+        {
+            _credentials = setting.Sockets.Credentials;
+            socket = setting.Sockets.Connect(PeerAddress.Parse(address).Resolve(), setting.Limits.ConnectTimeoutMs);
+            socket.CheckIsOf(peer.Name, address);
+            socket.SendAll(HandshakeFrames.Encode(hello), setting.Limits.HandshakeTimeoutMs);
+            PeerWelcome welcome = HandshakeFrames.ReadWelcome(socket, setting.Limits.HandshakeTimeoutMs,
+                hello.Channel == HelloChannel.Inquiry ? MemberCheck.AnswerBytesMax : HandshakeFrames.HelloBytesMax);
+            HandshakeRules.CheckWelcome(welcome, hello);
+            setting.LearnClientAddress(peer.Id, welcome.ClientAddress);
+            _lastTrouble = null;
+            return socket;
+        }
+        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        {
+            socket?.Dispose();
+            NoteTrouble(address, e);
+            if (e is HandshakeException { Refusal: HelloRefusal.Removed })
+            {
+                setting.Events.Removed(e.Message);
+            }
+
+            return null;
+        }
+    }
+
+    private void NoteTrouble(string address, Exception e)
+    {
+        if (_lastTrouble == e.Message)
+        {
+            return;
+        }
+
+        // Log this for one channel only, and not at all if the peer is still forming.
+        _lastTrouble = e.Message;
+        if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HelloRefusal.Forming })
+        {
+            PeerLog.NotYetConnected(setting.Log, peer.Name, peer.Id, standingOf(peer.Id), channel, address, e.Message);
+        }
+        else
+        {
+            PeerLog.DialFailed(setting.Log, peer.Name, peer.Id, standingOf(peer.Id), address, e.Message);
+        }
+    }
+}
