@@ -24,6 +24,9 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// keys grows with its square.</summary>
     public const int TotalMax = 512;
 
+    /// <summary>The most comparisons, and the most operations in each branch. As in etcd, a nested transaction may have what its parent leaves.</summary>
+    public const int OperationsMax = 128;
+
     internal const byte Kind = 7;
 
     internal const int HeaderBytes = 16;

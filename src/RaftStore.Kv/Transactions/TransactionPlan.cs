@@ -13,10 +13,6 @@ internal sealed record PlannedOperation(ReadOnlyMemory<byte> Command, Transactio
 /// <summary>A decoded transaction.</summary>
 internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] Success, PlannedOperation[] Failure)
 {
-    /// <summary>Maximum number of comparisons, and of operations in each branch, as in etcd. A nested transaction adds its longest list to the branch that it
-    /// is in.</summary>
-    internal const int OperationsMax = 128;
-
     /// <summary>True if a branch can change something.</summary>
     internal bool MayWrite => Operations.Any(operation => operation.Nested?.MayWrite ?? operation.Command.Span[0] != ReadRangeCommand.Kind);
 
@@ -36,7 +32,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     internal static string? Read(ReadOnlyMemory<byte> command, out TransactionPlan plan)
     {
         int left = KvTransaction.TotalMax;
-        return Read(command, OperationsMax, ref left, out plan) ?? ChangedKeys.Check(plan);
+        return Read(command, KvTransaction.OperationsMax, ref left, out plan) ?? ChangedKeys.Check(plan);
     }
 
     private static string? Read(ReadOnlyMemory<byte> command, int depthBudget, ref int left, out TransactionPlan plan)
@@ -56,7 +52,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         {
             return string.Create(
                 CultureInfo.InvariantCulture,
-                $"a transaction may have {OperationsMax} comparisons and {OperationsMax} operations in each branch, "
+                $"a transaction may have {KvTransaction.OperationsMax} comparisons and {KvTransaction.OperationsMax} operations in each branch, "
                 + $"nested ones included, and {KvTransaction.TotalMax} in all");
         }
 

@@ -8,9 +8,6 @@ namespace RaftStore.Server.Etcd;
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
 internal sealed class TxnCalls(NodeHost host, StoreService store)
 {
-    /// <summary>The most comparisons, and the most operations in a branch.</summary>
-    private const int OperationsMax = 128;
-
     /// <summary>Carries out a transaction.</summary>
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
@@ -45,7 +42,7 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
     private static KvTransaction ToTransaction(TxnRequest request)
     {
         (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);
-        return Math.Max(compares.Count, Math.Max(success.Count, failure.Count)) > OperationsMax
+        return Math.Max(compares.Count, Math.Max(success.Count, failure.Count)) > KvTransaction.OperationsMax
             ? throw EtcdErrors.TooManyOperations()
             : new KvTransaction([.. compares.Select(ToCompare)], ToOperations(success), ToOperations(failure));
     }

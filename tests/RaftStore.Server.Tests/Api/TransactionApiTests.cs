@@ -217,6 +217,8 @@ public sealed class TransactionApiTests(OneNode node)
 
         Assert.Equal(128, (await TransactAsync($$$"""{"success":[{{{Gets(128)}}}]}"""))["responses"]!.AsArray().Count);
         await IsRefusedAsync(ProblemType.InvalidRequest, "128 operations in each branch", $$$"""{"success":[{{{Gets(129)}}}]}""");
+        string nested = $$$"""{"txn":{"success":[{{{Gets(70)}}}]}}""";
+        await IsRefusedAsync(ProblemType.InvalidRequest, "nested ones included", $$$"""{"success":[{{{nested}}},{{{nested}}}]}""");
         await IsRefusedAsync(ProblemType.InvalidRequest, "512 comparisons and operations", $$$"""{"success":[{{{Gets(513)}}}]}""");
     }
 

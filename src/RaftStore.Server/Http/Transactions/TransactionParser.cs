@@ -27,7 +27,16 @@ internal sealed class TransactionParser(bool isUtf8)
 
     /// <summary>Parses a whole body.</summary>
     /// <exception cref="TransactionFormatException">It is malformed.</exception>
-    public TransactionRequest Parse(JsonElement json) => Parse(Members(json, "A transaction", "compare", "success", "failure", "encoding"));
+    public TransactionRequest Parse(JsonElement json)
+    {
+        // The state machine has etcd's rule, which counts each nested transaction by itself.
+        TransactionRequest whole = Parse(Members(json, "A transaction", "compare", "success", "failure", "encoding"));
+        return LongestBranch(whole) <= KvTransaction.OperationsMax ? whole
+            : throw new TransactionFormatException($"A transaction may have {KvTransaction.OperationsMax} operations in each branch, nested ones included.");
+    }
+
+    private static int LongestBranch(TransactionRequest? request) => request is null ? 0
+        : Math.Max(request.Success.Sum(one => 1 + LongestBranch(one.Nested)), request.Failure.Sum(one => 1 + LongestBranch(one.Nested)));
 
     private TransactionRequest Parse(List<JsonProperty> members)
     {
