@@ -3,6 +3,7 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
 using RaftStore.Kv.Tables;
@@ -40,7 +41,8 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
     /// <returns>The caller, or what is wrong with what they have shown.</returns>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, Right right)
     {
-        Caller nobody = new(0, null, context.Connection.RemoteIpAddress);
+        // Not through context.Connection, which every idle watch would keep in memory.
+        Caller nobody = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
         if (right == Right.None)
         {
             return new((nobody, null));
@@ -70,7 +72,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
     public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, IPAddress? from)
     {
         Caller nobody = new(0, null, from);
-        if (permissions.Rules?.FindUser(user) is { } known && passwords.Remembers(known, password))
+        if (permissions.Rules?.FindUser(user) is { } known && passwords.Remembers(known, password, from))
         {
             return (CallerOf(known, nobody), null);
         }
@@ -116,15 +118,17 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         TokenHash hash = TokenHash.Of(token);
         AuthView? rules = permissions.Rules;
         AuthAccount? account = Find(hash, out long expiresMs);
-        if (account is null && await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs) == Node.RefusalReason.None)
+        Problem? unsure = null;
+        if (account is null)
         {
+            unsure = Outcomes.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
             rules = permissions.Rules;
             account = Find(hash, out expiresMs);
         }
 
         if (account is null || rules is null)
         {
-            return (nobody, rules is not { IsEnabled: true } ? null : new Problem(ProblemType.Unauthenticated,
+            return (nobody, rules is not { IsEnabled: true } ? null : unsure ?? new Problem(ProblemType.Unauthenticated,
                 "The token is unknown, or has ended. Log in again, or ask for a new one.")
             { IsTokenInvalid = true });
         }

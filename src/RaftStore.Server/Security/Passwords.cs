@@ -34,13 +34,14 @@ internal sealed class Passwords : IDisposable
     private readonly PasswordHasher<string> _hasher = new(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
     private readonly ConcurrencyLimiter _turns = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = WaitingMax });
     private readonly PartitionedRateLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(FailuresMax);
+    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(FailuresMax);
     private readonly PartitionedRateLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(AddressFailuresMax);
     private readonly PartitionedRateLimiter<IPAddress> _addressTurns = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
         address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = AddressWaitingMax }));
 
-    /// <summary>Passwords that were right, and the hash that each fits. A client that sends one with every request would otherwise have to wait each time. They
+    /// <summary>Passwords that were right, by the hash that each fits. A client that sends one with every request would otherwise have to wait each time. They
     /// are stored as hashes with a key that only this process knows.</summary>
-    private readonly ConcurrentDictionary<UInt128, string> _right = new();
+    private readonly ConcurrentDictionary<string, UInt128> _right = new(StringComparer.Ordinal);
 
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
     private readonly Lazy<string> _nobodys;
@@ -53,6 +54,7 @@ internal sealed class Passwords : IDisposable
     {
         _turns.Dispose();
         _failures.Dispose();
+        _misses.Dispose();
         _addressFailures.Dispose();
         _addressTurns.Dispose();
     }
@@ -70,9 +72,21 @@ internal sealed class Passwords : IDisposable
         return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
     }
 
-    /// <summary>True if a password was right not long ago, and still is.</summary>
-    public bool Remembers(AuthAccount account, string password) =>
-        account.Secret.Length > 0 && _right.TryGetValue(DigestOf(account.Name, password), out string? fits) && fits == account.Secret;
+    /// <summary>True if a password was right not long ago, and still is. The quick answer would let anybody guess at full speed, so an address that has missed
+    /// too often always gets false, and must pass <see cref="CheckAsync"/>.</summary>
+    public bool Remembers(AuthAccount account, string password, IPAddress? from)
+    {
+        (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
+        if (!_right.TryGetValue(account.Secret, out UInt128 right))
+        {
+            return false;
+        }
+
+        bool isRight = right == DigestOf(password);
+        using RateLimitLease mayMiss = _misses.AttemptAcquire(who, permitCount: isRight ? 0 : 1);
+        using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
+        return isRight && mayMiss.IsAcquired && mayTry.IsAcquired;
+    }
 
     /// <summary>Checks a password. It takes as long for a user who does not exist, or has no password.</summary>
     /// <param name="account">The user; null if there is none with that name.</param>
@@ -120,7 +134,7 @@ internal sealed class Passwords : IDisposable
             _right.Clear();
         }
 
-        _right[DigestOf(user, password)] = account.Secret;
+        _right[account.Secret] = DigestOf(password);
         return null;
     }
 
@@ -136,8 +150,7 @@ internal sealed class Passwords : IDisposable
         return new Problem(ProblemType.Unauthenticated, "The user name or the password is wrong.");
     }
 
-    private UInt128 DigestOf(string user, string password) =>
-        new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes($"{user}\0{password}"))).Value;
+    private UInt128 DigestOf(string password) => new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes(password))).Value;
 
     private static Problem MustWait(string why) => new(ProblemType.RateLimited, why + " Wait for a minute.") { RetryAfterSeconds = 60 };
 }
