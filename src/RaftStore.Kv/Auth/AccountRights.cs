@@ -14,7 +14,7 @@ public sealed class AccountRights
     private readonly KeyUnion _readable;
     private readonly KeyUnion _writable;
     private readonly bool _isRoot;
-    private Action<KeyRange>? _onAsked;
+    private Action<KeyRange, KeyAccess>? _onAsked;
 
     private AccountRights(IReadOnlyList<KeyPermission> permissions, AdminRights admin, bool isKnown, bool isRoot)
     {
@@ -41,7 +41,7 @@ public sealed class AccountRights
             isKnown: true, isRoot: false);
 
     /// <summary>The same rights, but somebody hears which keys they are asked for: those that a request reads or writes.</summary>
-    public AccountRights Telling(Action<KeyRange> onAsked)
+    public AccountRights Telling(Action<KeyRange, KeyAccess> onAsked)
     {
         AccountRights telling = (AccountRights)MemberwiseClone();
         telling._onAsked = onAsked;
@@ -62,13 +62,13 @@ public sealed class AccountRights
 
     private bool May(ReadOnlySpan<byte> key, KeyUnion allowed)
     {
-        _onAsked?.Invoke(KeyRange.Only(key.ToArray()));
+        _onAsked?.Invoke(KeyRange.Only(key.ToArray()), allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(key);
     }
 
     private bool May(KeyRange range, KeyUnion allowed)
     {
-        _onAsked?.Invoke(range);
+        _onAsked?.Invoke(range, allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(range);
     }
 }

@@ -54,8 +54,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= TtlMsMin and <= TtlMsMax;
 
-    /// <summary>Whether somebody may keep its keys and its lock alive. They must be allowed to take the lock, and to write all the keys. For the owner one key
-    /// is enough, because others can add theirs. A session is only for its owner and root.</summary>
+    /// <summary>Whether somebody may keep its keys and its lock alive. They must be allowed to take the lock, and to write all the keys. A session is only
+    /// for its owner and root.</summary>
     /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
     public bool MayBeRenewedBy(long account, AccountRights rights, string? lockName)
     {
@@ -67,7 +67,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
         // Usually one right covers all keys. Then there is no need to look at each.
         return KeySet.IsEmpty
             || rights.MayWrite(KeyRange.Between(KeySet.Min!, KeyRange.Only(KeySet.Max!).End!.Value))
-            || (IsOwnedBy(account) ? KeySet.Any(key => rights.MayWrite(key)) : KeySet.All(key => rights.MayWrite(key)));
+            || KeySet.All(key => rights.MayWrite(key));
     }
 
     internal bool IsOwnedBy(long account) => Owner != 0 && Owner == account;

@@ -123,7 +123,9 @@ internal sealed class LeaseCalls(NodeHost host, StoreService store, ServerSettin
         // The header is from before the renewal: so clients can tell that the lease was there at that revision.
         ResponseHeader header = host.Header();
         ChangeOutcome outcome = await store.RenewLeaseAsync(call.Service, id);
-        return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound
+
+        // An error would end the stream, and with it the renewals of the client's other leases.
+        return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
             ? throw EtcdErrors.Of(refused)
             : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 };
     }

@@ -5,12 +5,15 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftStore.Server.Limits;
+using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Hosting;
 
 /// <summary>Shows what the server reads from an HTTP/2 connection to a <see cref="FrameBudget"/>, and closes the connection if that is spent.</summary>
-internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output) : PipeReader, IDuplexPipe
+internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output, ILogger log) : PipeReader, IDuplexPipe
 {
+    private static readonly LogGate Floods = new(intervalMs: 10_000);
+
     private readonly FrameBudget _budget = new();
     private ReadOnlySequence<byte> _read;
 
@@ -21,11 +24,13 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     public PipeWriter Output => transport.Output;
 
     /// <summary>Inserts itself before the server if the connection uses HTTP/2.</summary>
-    public static void Attach(ConnectionContext connection)
+    public static void Attach(ConnectionContext connection, ILogger log)
     {
         if (connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8))
         {
-            connection.Transport = new Http2Input(connection, connection.Transport, connection.Features.GetRequiredFeature<ClientOutput>());
+            Http2Input input = new(connection, connection.Transport, connection.Features.GetRequiredFeature<ClientOutput>(), log);
+            connection.Transport = input;
+            connection.Features.Set(input._budget);
         }
     }
 
@@ -58,6 +63,10 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
         if (isFlood)
         {
             connection.Abort();
+            if (Floods.TryPass(Environment.TickCount64, out _))
+            {
+                ServerLog.Flood(log, connection.RemoteEndPoint, FrameBudget.WastePerSecond);
+            }
         }
     }
 

@@ -151,6 +151,7 @@ internal static class ServerApp
     {
         NodeHost host = kestrel.ApplicationServices.GetRequiredService<NodeHost>();
         TlsFiles? certificates = host.ClientCertificates;
+        ILogger log = kestrel.ApplicationServices.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Http");
         kestrel.AddServerHeader = false;
         kestrel.AllowResponseHeaderCompression = false;
         kestrel.AllowAlternateSchemes = true;
@@ -184,7 +185,7 @@ internal static class ServerApp
 
             endpoint.Use(next => connection =>
             {
-                Http2Input.Attach(connection);
+                Http2Input.Attach(connection, log);
                 return next(connection);
             });
         });

@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace RaftStore.Server.Hosting;
 
 /// <summary>Log lines of the process (event ids 1000 to 1099) and of the client API (1100 to 1199). The ids are stable.</summary>
@@ -25,4 +27,8 @@ internal static partial class ServerLog
     [LoggerMessage(1100, LogLevel.Error,
         "A {Method} request failed in term {Term} at applied index {AppliedIndex}. The client was told that the outcome is unknown. Please report this")]
     public static partial void RequestFailed(ILogger logger, string method, long term, long appliedIndex, Exception exception);
+
+    [LoggerMessage(1101, LogLevel.Warning,
+        "Closed the HTTP/2 connection from {Client}: it sent over {Limit} useless frames in a second. If that is no attack, give its calls longer deadlines")]
+    public static partial void Flood(ILogger logger, EndPoint? client, int limit);
 }

@@ -1,5 +1,6 @@
 using RaftStore.Server.Etcd;
 using RaftStore.Server.Hosting;
+using RaftStore.Server.Peers;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 
@@ -8,6 +9,8 @@ namespace RaftStore.Server.Http;
 /// <summary>Answers requests that cannot be served.</summary>
 internal sealed class FailedRequests(NodeHost host, CommonHeaders common, ILogger log)
 {
+    private readonly LogGate _failures = new(intervalMs: 1000);
+
     /// <summary>Answers with an error.</summary>
     public void Refuse(HttpContext context, Problem problem)
     {
@@ -68,7 +71,11 @@ internal sealed class FailedRequests(NodeHost host, CommonHeaders common, ILogge
     /// <summary>Answers after an internal error, and logs it.</summary>
     public void Fail(HttpContext context, Exception exception)
     {
-        ServerLog.RequestFailed(log, context.Request.Method, host.Replica?.Status.Term ?? 0, host.Replica?.Status.AppliedIndex ?? 0, exception);
+        if (_failures.TryPass(Environment.TickCount64, out _))
+        {
+            ServerLog.RequestFailed(log, context.Request.Method, host.Replica?.Status.Term ?? 0, host.Replica?.Status.AppliedIndex ?? 0, exception);
+        }
+
         if (context.Response.HasStarted)
         {
             context.Abort();

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Primitives;
 using RaftStore.Node;
+using RaftStore.Server.Limits;
+using RaftStore.Server.Security;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
@@ -21,7 +23,18 @@ internal sealed class RequestGate(NodeHost host, ServerSettings settings, Common
     /// <summary>Checks a request.</summary>
     /// <returns>Null if it may be served, or the error to answer with.</returns>
     public Problem? Check(HttpContext context, RequestTarget target, ApiRoute route)
-        => CheckRequest(context, target) ?? CheckNode(route) ?? CheckMethod(context.Request.Method, route);
+    {
+        if (HttpProtocol.IsHttp2(context.Request.Protocol))
+        {
+            context.Features.Get<FrameBudget>()?.NoteRequest();
+        }
+        else if (settings.Tls?.Authorities is not null && ClientTls.IsDistrusted(context))
+        {
+            context.Response.Headers.Connection = "close";
+        }
+
+        return CheckRequest(context, target) ?? CheckNode(route) ?? CheckMethod(context.Request.Method, route);
+    }
 
     private Problem? CheckRequest(HttpContext context, RequestTarget target)
     {

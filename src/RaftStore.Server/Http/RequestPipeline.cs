@@ -74,9 +74,9 @@ internal sealed class RequestPipeline
             {
                 _failures.Refuse(context, problem);
             }
-            else if (context.Response.HasStarted)
+            else if (context.Response.HasStarted && route.Handle is not null)
             {
-                // Nothing else sends what was written after the last flush.
+                // Nothing else sends what was written after the last flush. gRPC ends its answers itself.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             }
         }

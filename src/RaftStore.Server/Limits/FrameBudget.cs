@@ -15,12 +15,14 @@ namespace RaftStore.Server.Limits;
 /// </remarks>
 internal sealed class FrameBudget
 {
-    /// <summary>Enough to cancel every open stream of a connection almost four times.</summary>
+    /// <summary>Almost four times as many as a connection has open streams.</summary>
     public const int WastePerSecond = 1000;
 
     private const int PrefaceBytes = 24;
     private const int HeaderBytes = 9;
     private const byte EndStreamFlag = 1;
+    private const byte PaddedFlag = 8;
+    private const int PaddingBytesMax = 256;
 
     /// <summary>For each stream, a client may set a priority, open a window and cancel it, whatever the server sends.</summary>
     private const int RepliesPerStream = 3;
@@ -37,6 +39,7 @@ internal sealed class FrameBudget
     private long _replies;
     private long _second;
     private int _waste;
+    private int _requests;
 
     private enum FrameType : byte
     {
@@ -47,6 +50,9 @@ internal sealed class FrameBudget
         Ping = 6,
         WindowUpdate = 8,
     }
+
+    /// <summary>Says that a stream has turned out to be a request. Until then it counts as waste, because Kestrel drops malformed ones. Any thread.</summary>
+    public void NoteRequest() => Interlocked.Increment(ref _requests);
 
     /// <summary>Counts the frames in the next bytes from the client, which may begin and end anywhere.</summary>
     /// <param name="read">Bytes that arrived together.</param>
@@ -60,12 +66,13 @@ internal sealed class FrameBudget
             (_second, _waste) = (nowMs / 1000, 0);
         }
 
+        _waste -= Interlocked.Exchange(ref _requests, 0);
         (_lastStreamBeforeRead, _readHasPing) = (_lastStream, false);
         SequenceReader<byte> reader = new(read);
         while (TryReadHeader(ref reader))
         {
             _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
-            _waste += IsWaste(isEmpty: _skipBytes == 0, sentBytes) ? 1 : 0;
+            _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
         }
 
         return _waste <= WastePerSecond;
@@ -88,17 +95,17 @@ internal sealed class FrameBudget
         return false;
     }
 
-    private bool IsWaste(bool isEmpty, long sentBytes)
+    private bool IsWaste(long lengthBytes, long sentBytes)
     {
         int stream = BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
         switch ((FrameType)_header[3])
         {
             case FrameType.Data:
-                return isEmpty && (_header[4] & EndStreamFlag) == 0;
+                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : PaddingBytesMax) && (_header[4] & EndStreamFlag) == 0;
             case FrameType.Headers when stream > _lastStream:
                 _lastStream = stream;
                 _replies -= RepliesPerStream;
-                return false;
+                return true;
             case FrameType.Ping when !_readHasPing:
                 // gRPC measures the link with thousands of pings a second, but it waits for each answer.
                 _readHasPing = true;

@@ -34,7 +34,7 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
             CountStranger(context);
         }
 
-        Problem? tooMuch = IsLimited(route) ? limits.TakeRequest(ClientOf(context, caller)) : null;
+        Problem? tooMuch = IsLimited(route, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
         problem = tooMuch ?? problem ?? permissions.Check(new ServiceCall(caller, route.Right));
         if (log is null || route.IsUnlimited)
         {
@@ -48,7 +48,11 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
 
         string action = route.Handle is null || route.Right == Right.Keys ? $"{context.Request.Method} {route.Path.Split("/{")[0]}"
             : $"{context.Request.Method} {target.Path}";
-        AuditEntry entry = new(log, action, caller.Name, caller.From?.ToString());
+        AuditEntry entry = new(log, action, caller.Name, caller.From?.ToString())
+        {
+            IsOfToken = permissions.Rules?.Find(caller.Account) is { IsToken: true },
+            MayBeFlood = tooMuch is not null || (!caller.IsKnown && permissions.Rules is { IsEnabled: true }),
+        };
         entry.NoteAbout(caller.Claimed);
         return new Visitor(caller, entry, problem);
     }
@@ -65,9 +69,14 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
         }
     }
 
-    /// <summary>Health checks and administration get through whatever else a client does. The lowest bits of <see cref="Right"/> are those of
-    /// <see cref="AdminRights"/>.</summary>
-    private static bool IsLimited(ApiRoute route) => !route.IsUnlimited && (route.Right & (Right)AdminRights.All) == Right.None;
+    /// <summary>Health checks get through whatever else a client does, and so does administration by those who have the right to it. The lowest bits of
+    /// <see cref="Right"/> are those of <see cref="AdminRights"/>.</summary>
+    private bool IsLimited(ApiRoute route, in Caller caller)
+    {
+        // Whoever changes members must also be able to see them.
+        Right admin = route.Name is "status" or "cluster" && caller.IsKnown ? Right.Members : route.Right & (Right)AdminRights.All;
+        return !route.IsUnlimited && (admin == Right.None || permissions.Check(new ServiceCall(caller, admin)) is not null);
+    }
 
     private static ClientId ClientOf(HttpContext context, Caller caller)
     {

@@ -10,13 +10,25 @@ namespace RaftStore.Server.Security;
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
-    /// <summary>How many keys or ranges to name.</summary>
-    private const int KeysMax = 20;
+    /// <summary>How many keys or ranges to name: all that a transaction can have. Only the list of a lease's keys can be longer.</summary>
+    private const int KeysMax = KvTransaction.TotalMax;
 
-    private readonly List<KeyRange> _keys = [];
+    /// <summary>Paths and names are cut after this many characters, because a stranger may have chosen them.</summary>
+    private const int TextLengthMax = 200;
+
+    private readonly List<AuditedKeys> _keys = [];
     private string? _about;
     private long _revision;
     private bool _isWritten;
+
+    /// <summary>True if a machine's token asked. A user may have the same name.</summary>
+    public bool IsOfToken { get; init; }
+
+    /// <summary>True if no limit holds back such requests: the sender has no name though one is needed, or is over their rate already.</summary>
+    public bool MayBeFlood { get; init; }
+
+    /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
+    public bool? Succeeded { get; set; }
 
     /// <summary>These rights, which note every key that they are asked for.</summary>
     /// <param name="revision">The revision that is read; 0 for none.</param>
@@ -27,7 +39,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     }
 
     /// <summary>Notes which users, roles or tokens a request is about.</summary>
-    public void NoteAbout(string? names) => _about = names;
+    public void NoteAbout(string? names) => _about = names is null ? null : Cut(names);
 
     /// <summary>Notes the revision that a request has made or read.</summary>
     public void NoteRevision(long revision) => _revision = Math.Max(_revision, revision);
@@ -37,7 +49,9 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     public void Write(string outcome)
     {
         _isWritten = true;
-        log.Write(new AuditLine(DateTimeOffset.UtcNow, who, from, action, _about, [.. _keys], outcome, _revision));
+        bool isLogin = outcome == "ok" && _about is not null;
+        AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, [.. _keys], outcome, _revision, IsOfToken, Succeeded);
+        log.Write(line, mayBeFlood: MayBeFlood && !isLogin);
         _keys.Clear();
     }
 
@@ -50,15 +64,33 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         }
     }
 
-    private void Note(KeyRange keys)
+    private static string Cut(string text) => text.Length <= TextLengthMax ? text : string.Concat(text.EnumerateRunes().Take(TextLengthMax)) + "…";
+
+    private void Note(KeyRange keys, KeyAccess access)
     {
-        if (_keys.Count < KeysMax && !_keys.Exists(known => known.Contains(keys)))
+        // A range must not hide a write within it. But a key that is both read and written is named once.
+        bool isWrite = access == KeyAccess.Write;
+        int same = _keys.FindIndex(known => known.Keys.Contains(keys) && (keys.Contains(known.Keys) || !(isWrite || known.IsWrite)));
+        if (same >= 0)
         {
-            _keys.Add(keys);
+            _keys[same] = _keys[same] with { IsWrite = isWrite || _keys[same].IsWrite };
+        }
+        else if (_keys.Count < KeysMax)
+        {
+            _keys.Add(new AuditedKeys(keys, isWrite));
         }
     }
 }
 
+/// <summary>A key or range in a line of the audit log.</summary>
+internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite);
+
 /// <summary>A line of the audit log.</summary>
+/// <param name="Skipped">How many lines of a flood were left out before it.</param>
 internal sealed record AuditLine(
-    DateTimeOffset Time, string? Who, string? From, string Action, string? About, IReadOnlyList<KeyRange> Keys, string Outcome, long Revision);
+    DateTimeOffset Time, string? Who, string? From, string Action, string? About, IReadOnlyList<AuditedKeys> Keys, string Outcome, long Revision,
+    bool IsOfToken = false, bool? Succeeded = null, long Skipped = 0)
+{
+    /// <summary>About how much memory it takes.</summary>
+    public long Bytes => 1024 + Keys.Sum(one => 64L + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
+}

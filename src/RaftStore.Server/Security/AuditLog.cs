@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
+using System.Threading.RateLimiting;
 using RaftStore.Server.Http;
 using RaftStore.Server.Settings;
 
@@ -13,8 +14,8 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How many full files are kept.</summary>
     private const int OldFilesMax = 10;
 
-    /// <summary>How many lines may wait to be written.</summary>
-    private const int WaitingMax = 20_000;
+    /// <summary>Memory for lines that wait to be written: 60,000 ordinary ones, or a few of the longest.</summary>
+    private const long WaitingBytesMax = 64 << 20;
 
     private const int BatchBytes = 64 << 10;
 
@@ -24,10 +25,17 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly AuditSettings _settings;
     private readonly string _node;
     private readonly ILogger _log;
-    private readonly Channel<AuditLine> _waiting = Channel.CreateBounded<AuditLine>(new BoundedChannelOptions(WaitingMax) { SingleReader = true });
+    private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
+
+    /// <summary>At this rate a flood needs about a week to fill the default files.</summary>
+    private readonly TokenBucketRateLimiter _floodLines = new(new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) });
+
     private readonly Task _writing;
     private FileStream? _file;
+    private long _waitingBytes;
     private long _dropped;
+    private long _skipped;
+    private volatile bool _isStopping;
     private volatile bool _isBroken;
 
     /// <summary>Opens the file.</summary>
@@ -51,13 +59,21 @@ internal sealed class AuditLog : IAsyncDisposable
     public long Dropped => Interlocked.Read(ref _dropped);
 
     /// <summary>True if requests must be refused, because nobody could know of them later.</summary>
-    public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || _waiting.Reader.Count >= WaitingMax / 2);
+    public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= WaitingBytesMax / 2);
 
     /// <summary>Adds a line. It is lost if too many wait.</summary>
-    public void Write(AuditLine line)
+    /// <param name="mayBeFlood">True to only count it if there are many such lines. A stranger could otherwise push all evidence out of the files.</param>
+    public void Write(AuditLine line, bool mayBeFlood = false)
     {
-        if (!_waiting.Writer.TryWrite(line))
+        using RateLimitLease? room = mayBeFlood ? _floodLines.AttemptAcquire() : null;
+        if (room is { IsAcquired: false })
         {
+            Interlocked.Increment(ref _skipped);
+        }
+        else if (Interlocked.Add(ref _waitingBytes, line.Bytes) > WaitingBytesMax
+            || !_waiting.Writer.TryWrite(line with { Skipped = Interlocked.Exchange(ref _skipped, 0) }))
+        {
+            Interlocked.Add(ref _waitingBytes, -line.Bytes);
             Interlocked.Increment(ref _dropped);
         }
     }
@@ -65,11 +81,13 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        _isStopping = true;
         _waiting.Writer.TryComplete();
 #pragma warning disable VSTHRD003 // This object started it.
         await _writing;
 #pragma warning restore VSTHRD003
         _file?.Dispose();
+        await _floodLines.DisposeAsync();
     }
 
     private async Task WriteAllAsync()
@@ -81,12 +99,13 @@ internal sealed class AuditLog : IAsyncDisposable
             while (batch.WrittenCount < BatchBytes && _waiting.Reader.TryRead(out AuditLine? line))
             {
                 Format(batch, line);
+                Interlocked.Add(ref _waitingBytes, -line.Bytes);
                 lines++;
             }
 
             while (!TryWrite(batch.WrittenSpan))
             {
-                if (!_settings.RefusesWhenFull || _waiting.Reader.Completion.IsCompleted)
+                if (!_settings.RefusesWhenFull || _isStopping)
                 {
                     Interlocked.Add(ref _dropped, lines);
                     break;
@@ -171,6 +190,40 @@ internal sealed class AuditLog : IAsyncDisposable
         _file = Open();
     }
 
+    private static void FormatFlag(Utf8JsonWriter json, ReadOnlySpan<byte> name, bool? value)
+    {
+        if (value is { } known)
+        {
+            json.WriteBoolean(name, known);
+        }
+    }
+
+    private static void FormatKeys(Utf8JsonWriter json, IReadOnlyList<AuditedKeys> all)
+    {
+        if (all is [var only])
+        {
+            FormatOne(only);
+        }
+        else if (all.Count > 1)
+        {
+            json.WriteStartArray("keys"u8);
+            foreach (AuditedKeys one in all)
+            {
+                json.WriteStartObject();
+                FormatOne(one);
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+        }
+
+        void FormatOne(AuditedKeys one)
+        {
+            KeysJson.Write(json, one.Keys);
+            FormatFlag(json, "write"u8, one.IsWrite ? true : null);
+        }
+    }
+
     private void Format(ArrayBufferWriter<byte> target, AuditLine line)
     {
         using (Utf8JsonWriter json = new(target, Json))
@@ -179,6 +232,7 @@ internal sealed class AuditLog : IAsyncDisposable
             json.WriteString("time"u8, line.Time.UtcDateTime);
             json.WriteString("node"u8, _node);
             json.WriteString("who"u8, line.Who);
+            FormatFlag(json, "token"u8, line.IsOfToken ? true : null);
             json.WriteString("from"u8, line.From);
             json.WriteString("action"u8, line.Action);
             if (line.About is not null)
@@ -186,27 +240,17 @@ internal sealed class AuditLog : IAsyncDisposable
                 json.WriteString("about"u8, line.About);
             }
 
-            if (line.Keys is [var only])
-            {
-                KeysJson.Write(json, only);
-            }
-            else if (line.Keys.Count > 1)
-            {
-                json.WriteStartArray("keys"u8);
-                foreach (Kv.KeyRange keys in line.Keys)
-                {
-                    json.WriteStartObject();
-                    KeysJson.Write(json, keys);
-                    json.WriteEndObject();
-                }
-
-                json.WriteEndArray();
-            }
-
+            FormatKeys(json, line.Keys);
             json.WriteString("outcome"u8, line.Outcome);
+            FormatFlag(json, "succeeded"u8, line.Succeeded);
             if (line.Revision > 0)
             {
                 json.WriteNumber("revision"u8, line.Revision);
+            }
+
+            if (line.Skipped > 0)
+            {
+                json.WriteNumber("skipped"u8, line.Skipped);
             }
 
             json.WriteEndObject();

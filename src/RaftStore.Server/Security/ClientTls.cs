@@ -13,6 +13,12 @@ namespace RaftStore.Server.Security;
 /// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the authority of the client's certificate is removed.</summary>
 internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
 {
+    /// <summary>HTTP/1.1 can announce the end of a connection only in an answer. A client that asks nothing for this long is closed without that.</summary>
+    private const int IdleMs = 1000;
+
+    /// <summary>True if this request should be the last of its connection.</summary>
+    public static bool IsDistrusted(HttpContext context) => context.Features.Get<Trusted>() is { End.IsCancellationRequested: true };
+
     /// <summary>Makes an address use it.</summary>
     public void AddTo(ListenOptions endpoint)
     {
@@ -40,6 +46,9 @@ internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
+
+            // A resumed session has the client's certificate without its intermediate authorities.
+            AllowTlsResume = current.Authorities is null,
             RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
             {
                 if (certificate is null)
@@ -57,17 +66,24 @@ internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
     {
         Task serving = next(connection);
         await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!serving.IsCompleted)
+
+        // The client may have a new certificate by now, so it must lose no request. Streams never end by themselves.
+        if (!await EndsWithinAsync(IdleMs))
         {
-            // The client may have a new certificate by now, so requests under way get their answers. Streams never end by themselves.
             connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().RequestClose();
-            if (await Task.WhenAny(serving, Task.Delay(settings.RequestTimeoutMs, CancellationToken.None)) != serving)
+            if (!await EndsWithinAsync(settings.RequestTimeoutMs))
             {
                 connection.Abort();
             }
         }
 
         await serving;
+
+        async Task<bool> EndsWithinAsync(int timeMs)
+        {
+            await serving.WaitAsync(TimeSpan.FromMilliseconds(timeMs), CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return serving.IsCompleted;
+        }
     }
 
     /// <summary>The feature of a connection whose client has a certificate.</summary>

@@ -24,9 +24,9 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
         {
             trusted = [];
             trusted.ImportFromPem(authorities);
-            if (trusted.Count == 0)
+            if (!trusted.Any(authority => authority.Subject == authority.Issuer))
             {
-                throw new CryptographicException("the file with the authorities holds no certificate");
+                throw new CryptographicException("the file with the authorities holds no certificate of a root authority; an intermediate one is not enough");
             }
         }
 

@@ -93,8 +93,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
         ChangeOutcome released = await store.WriteAsync(call, new ReleaseLockCommand(name, token));
         return released.Problem?.Type != ProblemType.FenceFailed ? released.Problem
             : released.Result.Previous is null ? new Problem(ProblemType.LockNotHeld, "Nobody holds this lock. It may have ended by itself.")
-            : new Problem(
-                ProblemType.LockHeld, $"The lock's token is {released.Result.Previous.Value.ModRevision}, not {token}. Only its holder can give it back.")
+            : new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can give it back.")
             {
                 Owner = released.Problem.Owner,
             };

@@ -83,7 +83,7 @@ internal static class Outcomes
             "Another request had this Idempotency-Key in the last 10 minutes. Use a new key for each write, and repeat a write exactly as it was."),
         KvStatus.SessionExpired => new Problem(ProblemType.SessionExpired,
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
-            + "Read what is there, open a new session (POST /v1/sessions), and go on with it."),
+            + "Read what is there, open a new session (POST /v1/sessions), and go on with it. If you meant no session, use a key that is not NUMBER.NUMBER."),
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
             $"This write was applied by revision {result.Revision}, but its answer was too long to be remembered. Read the keys."),
         KvStatus.Forbidden or KvStatus.Unauthenticated => Permissions.Refuse(isKnown: result.Status == KvStatus.Forbidden),

@@ -22,6 +22,9 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     private LeaseRenewals? _renewals;
 
+    /// <summary>True if this node has had no leader for longer than an election takes.</summary>
+    public bool IsCutOff => Replica.Status is { Leader.IsNone: true } status && host.Clock.NowMs - status.FreshAsOfMs > 2L * settings.UpperElectionTimeoutMs;
+
     private Replica Replica => host.Replica!;
 
     /// <summary>The latest state on this node; null while it loads a snapshot.</summary>
@@ -121,7 +124,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
-            return await new PendingChange(ProposeAsync(call, command, transaction.ValueBytes > 0, ResumeOn.ThreadPool), audit: call.Audit);
+            return Noted(await new PendingChange(ProposeAsync(call, command, transaction.ValueBytes > 0, ResumeOn.ThreadPool), audit: call.Audit));
         }
 
         ReadOutcome read = await ReadAsync(call, new ReadTerms(IsStale: isStale));
@@ -131,7 +134,13 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         }
 
         KvResult result = read.View!.Read(transaction);
-        return new ChangeOutcome(result, Outcomes.OfResult(result));
+        return Noted(new ChangeOutcome(result, Outcomes.OfResult(result)));
+
+        ChangeOutcome Noted(ChangeOutcome outcome)
+        {
+            call.Audit?.Succeeded = outcome.Problem is null ? outcome.Result.Status == KvStatus.Done : null;
+            return outcome;
+        }
     }
 
     /// <summary>Checks a transaction's length: it may be as long as the longest value, but always 4 MiB.</summary>

@@ -24,9 +24,13 @@ public sealed class ThreeNodesTests
         await ServesFromEveryNodeAsync(all);
         await TransactsFromEveryNodeAsync(all);
         await RedirectsToTheLeaderAsync(all);
+        using StreamReader watch = new(await first.Client.GetStreamAsync("/v1/watch?key=shared&progress=100ms"));
         await second.DisposeAsync();
         await third.DisposeAsync();
         await KeepsToStaleReadsAsync(first);
+
+        // Defect: it reported progress for ever, so its client never moved to a node that gets changes.
+        Assert.StartsWith("event: progress", await watch.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)), StringComparison.Ordinal);
     }
 
     private static async Task SaysThatItIsFormingAsync(TestServer server)

@@ -34,9 +34,25 @@ public sealed class FrameBudgetTests
         Assert.False(Take(Many(10, _ => Frame(type, 1, length)), nowMs: 1999));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Streams_ResetAtOnceOrMalformed_AreLimited(bool isReset)
+    {
+        int count = 0;
+        for (; count < 5000 && Take([.. Frame(Headers, (2 * count) + 1, 20), .. isReset ? Frame(Reset, (2 * count) + 1, 4) : []]); count++)
+        {
+            if (isReset)
+            {
+                _budget.NoteRequest();
+            }
+        }
+
+        Assert.InRange(count, FrameBudget.WastePerSecond - 1, FrameBudget.WastePerSecond);
+    }
+
     [Fact]
-    public void Streams_ResetAtOnce_AreLimited() =>
-        Assert.False(Take(Many(FrameBudget.WastePerSecond + 1, stream => [.. Frame(Headers, stream, 20), .. Frame(Reset, stream, 4)]), sentBytes: 1 << 30));
+    public void Data_OnlyPadding_IsLimited() => Assert.False(Take(Many(FrameBudget.WastePerSecond + 1, _ => [0, 0, 1, Data, 8, 0, 0, 0, 1, 0])));
 
     [Fact]
     public void BusyClient_PingsAndCancelsAfterEachAnswer_IsNotLimited()
@@ -44,6 +60,7 @@ public sealed class FrameBudgetTests
         for (int stream = 1; stream < 20_000; stream += 2)
         {
             Assert.True(Take([.. Frame(Headers, stream, 20), .. Frame(Data, stream, 300)]));
+            _budget.NoteRequest();
             Assert.True(Take([.. Frame(WindowUpdate, 0, 4), .. Frame(Ping, 0, 8), .. Frame(Reset, stream, 4)]));
         }
     }

@@ -53,7 +53,7 @@ public sealed class AuditLogTests : IDisposable
                 "nobody POST /v1/auth/enable  ok 2",
                 "nobody GET /v1/kv  unauthenticated ",
                 "root GET /v1/kv app/ ok 2",
-                """root POST /v1/txn [{"key":"a"},{"key":"b"}] ok 3""",
+                """root POST /v1/txn [{"key":"a"},{"key":"b","write":true}] ok 3""",
                 "nobody POST /etcdserverpb.KV/Put  unauthenticated ",
                 "nobody POST /etcdserverpb.Auth/Authenticate ada unauthenticated ",
                 "root PUT /v1/auth/users/ada ada ok 3",
@@ -64,6 +64,52 @@ public sealed class AuditLogTests : IDisposable
             said);
         Assert.All(lines, line => Assert.Equal("127.0.0.1", (string?)line["from"]));
         Assert.DoesNotContain("hidden", await File.ReadAllTextAsync(Path), StringComparison.Ordinal);
+    }
+
+    // Defect: twenty reads, or the read of a range around it, hid a write.
+    [Theory]
+    [InlineData("success", true)]
+    [InlineData("failure", false)]
+    public async Task Transaction_WriteBehindManyReads_IsNamed(string branch, bool succeeded)
+    {
+        string reads = string.Concat(Enumerable.Range(0, 100).Select(i => $$$"""{"get":{"key":"{{{i}}}"}},"""));
+        await using (TestServer server = await TestServer.StartReadyAsync(("audit-log", Path)))
+        {
+            await SendAsync(server, "POST", "/v1/txn", $$$"""
+                {"encoding":"utf8","compare":[{"key":"a","target":"version","op":"=","value":{{{(succeeded ? 0 : 1)}}} }],
+                "{{{branch}}}":[{{{reads}}}{"get":{"prefix":"app/"}},{"put":{"key":"app/x","value":"1"}}]}
+                """);
+        }
+
+        JsonNode line = JsonNode.Parse(await File.ReadAllTextAsync(Path))!;
+        Assert.Equal("app/x", (string?)Assert.Single(line["keys"]!.AsArray(), key => key!["write"] is not null)!["key"]);
+        Assert.Equal(succeeded, (bool?)line["succeeded"]);
+    }
+
+    // Defect: no limit held on routes of administration, and the stranger's lines pushed all others out of the files in half a minute.
+    [Fact]
+    public async Task Stranger_FloodsWithLongPaths_IsLimitedAndCounted()
+    {
+        const int Requests = 1500;
+        await using (TestServer server = await TestServer.StartReadyAsync(("audit-log", Path), ("rate-limit", "1")))
+        {
+            await SendAsync(server, "PUT", "/v1/auth/users/root", """{"password":"his","roles":["root"]}""");
+            await SendAsync(server, "POST", "/v1/auth/enable", "");
+            for (int i = 0; i < Requests; i++)
+            {
+                await SendAsync(server, "GET", "/v1/auth/users/" + new string('x', 1000), null);
+            }
+
+            await SendAsync(server, "GET", "/v1/status", null, "root", "his");
+            await SendAsync(server, "GET", "/v1/status", null, "root", "his");
+        }
+
+        JsonNode[] lines = [.. (await File.ReadAllLinesAsync(Path)).Select(line => JsonNode.Parse(line)!)];
+        Assert.InRange(lines.Length, 1000, Requests - 1);
+        Assert.Equal(Requests + 4, lines.Sum(line => 1 + ((int?)line["skipped"] ?? 0)));
+        Assert.All(lines, line => Assert.InRange(line.ToJsonString().Length, 1, 500));
+        Assert.Contains(lines, line => (string?)line["outcome"] == "rate-limited");
+        Assert.Equal("ok", (string?)lines[^1]["outcome"]);
     }
 
     [Fact]
@@ -88,11 +134,16 @@ public sealed class AuditLogTests : IDisposable
     [InlineData(true)]
     public async Task Disk_Full_DropsLinesOrRefusesRequests(bool refuses)
     {
-        await using AuditLog log = new(new AuditSettings("/dev/full", 1 << 20, refuses), "n1", NullLogger.Instance);
+        AuditLog log = new(new AuditSettings("/dev/full", 1 << 20, refuses), "n1", NullLogger.Instance);
         log.Write(Line("key"));
 
         Eventually.True(() => refuses ? log.MustRefuse : log.Dropped == 1, "the log has noticed");
         Assert.Equal(refuses, log.MustRefuse);
+
+        // Defect: with a second line waiting, the node could not be stopped.
+        log.Write(Line("next"));
+        await log.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.Equal(2, log.Dropped);
     }
 
     private bool NewestHas(string text)
@@ -109,7 +160,7 @@ public sealed class AuditLogTests : IDisposable
     }
 
     private static AuditLine Line(string key) =>
-        new(DateTimeOffset.UnixEpoch, "ada", "127.0.0.1", "PUT /v1/kv", About: null, [KeyRange.Only(Encoding.UTF8.GetBytes(key))], "ok", 1);
+        new(DateTimeOffset.UnixEpoch, "ada", "127.0.0.1", "PUT /v1/kv", About: null, [new(KeyRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)], "ok", 1);
 
     private static string Basic(string user, string? password) => "Basic " + Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"));
 

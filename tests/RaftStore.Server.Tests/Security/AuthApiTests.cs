@@ -41,9 +41,16 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(403, await AskAsync("GET", "/v1/kv/app/x", null, $"Basic {_ada}:new"));
     }
 
-    [Fact]
-    public async Task Login_TenWrongPasswords_HasToWait()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)] // Defect: the remembered password got through, so guessing could go on at full speed.
+    public async Task Login_TenWrongPasswords_HasToWait(bool hasLoggedIn)
     {
+        if (hasLoggedIn)
+        {
+            await DoneAsync("POST", "/v1/auth/login", $$"""{"user":"{{_ada}}","password":"hers"}""");
+        }
+
         for (int i = 0; i < 10; i++)
         {
             Assert.Equal(401, await AskAsync("POST", "/v1/auth/login", $$"""{"user":"{{_ada}}","password":"{{i}}"}"""));
@@ -144,6 +151,22 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
 
         Assert.Equal(403, await AskAsync("POST", renewal, null, $"Basic {_ada}:hers"));
+    }
+
+    // Defect: the refusal ended the stream, and the client's other leases ran out.
+    [Fact]
+    public async Task KeepAlive_OneLeaseIsForbidden_RenewsTheOthers()
+    {
+        string[] renewals = [await HoldAsync("leases", "other/kept", Root), await HoldAsync("leases", "app/kept", Root)];
+        using EtcdCaller etcd = new(Server.BaseAddress);
+        using var stream = etcd.Open(EtcdMethods.LeaseKeepAlive, new Metadata { { "authorization", Header($"Basic {_ada}:hers").ToString() } });
+
+        foreach (string renewal in renewals)
+        {
+            await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = long.Parse(renewal.Split('/')[3]) });
+        }
+
+        Assert.Equal((0, 600), ((await EtcdCaller.NextAsync(stream)).Ttl, (await EtcdCaller.NextAsync(stream)).Ttl));
     }
 
     [Fact]

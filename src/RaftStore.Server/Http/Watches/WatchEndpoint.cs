@@ -52,6 +52,11 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
             {
                 messages.Clear();
                 await stream.ReadAsync(messages, progress, _stopping.Token);
+                if (messages.Count == 0 && stream.ResumeAt == 0 && store.IsCutOff)
+                {
+                    // More progress would keep the client here, while the others go on without this node.
+                    break;
+                }
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
