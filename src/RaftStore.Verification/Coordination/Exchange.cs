@@ -1,0 +1,70 @@
+namespace RaftStore.Verification.Coordination;
+
+/// <summary>What a client asks about a lease, a session or a lock.</summary>
+public enum ExchangeKind
+{
+    /// <summary>Gets a lease, opens a session, or takes a lock.</summary>
+    Grant,
+
+    /// <summary>Renews it.</summary>
+    Renewal,
+
+    /// <summary>Writes all keys of the lease at once, or writes in the session, or writes with the lock's fence.</summary>
+    Write,
+
+    /// <summary>Lists the keys of the lease, or reads the key of the session. The read is linearizable.</summary>
+    Read,
+
+    /// <summary>Revokes the lease, or gives the lock back.</summary>
+    Release,
+}
+
+/// <summary>What the client was told.</summary>
+public enum ExchangeOutcome
+{
+    /// <summary>The request was carried out.</summary>
+    Done,
+
+    /// <summary>It was refused because the lease, the session or the hold on the lock has ended.</summary>
+    Gone,
+
+    /// <summary>It was refused for another reason, and changed nothing.</summary>
+    NotApplied,
+
+    /// <summary>It may take effect at any time after it was sent, or never.</summary>
+    Unknown,
+}
+
+/// <summary>One request to one node, and its answer. Immutable.</summary>
+/// <param name="Kind">What was asked.</param>
+/// <param name="Outcome">What the client was told.</param>
+/// <param name="Node">The node's name.</param>
+/// <param name="SentUs">A time before the request was sent, in microseconds on the clock that all clients share.</param>
+/// <param name="AnsweredUs">A time after the answer arrived or the client gave up.</param>
+public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string Node, long SentUs, long AnsweredUs)
+{
+    /// <summary>The lease that a grant returned. Sessions and locks have one too.</summary>
+    public long Lease { get; init; }
+
+    /// <summary>The revision that a write made. For the grant of a lock, that is the token.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>How many keys of a lease a read found.</summary>
+    public int Keys { get; init; }
+
+    /// <summary>The number of a write in its session, from 1.</summary>
+    public long Sequence { get; init; }
+
+    /// <summary>The version of the session's key: how often it has been written.</summary>
+    public long Version { get; init; }
+
+    /// <summary>The fenced write that this one replaced; null if there was none.</summary>
+    public (long Token, long Revision)? Replaced { get; init; }
+
+    /// <summary>Whether the request was carried out for certain.</summary>
+    public bool IsDone => Outcome == ExchangeOutcome.Done;
+
+    /// <summary>Names the request in a report.</summary>
+    public override string ToString() =>
+        FormattableString.Invariant($"the {Kind.ToString().ToLowerInvariant()} at {Node} ({SentUs / 1e6:0.000} to {AnsweredUs / 1e6:0.000} s)");
+}

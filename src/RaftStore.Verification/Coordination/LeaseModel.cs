@@ -1,0 +1,45 @@
+using static System.FormattableString;
+
+namespace RaftStore.Verification.Coordination;
+
+/// <summary>A lease never ends early, its keys vanish together, and neither it nor they come back. It may end late, because time stands still without a
+/// leader.</summary>
+public static class LeaseModel
+{
+    /// <summary>How many keys a client attaches to a lease, all in one transaction.</summary>
+    public const int Keys = 3;
+
+    /// <summary>The first broken rule; null if there is none.</summary>
+    public static Breach? Check(Tenure lease) => Check(lease, Invariant($"lease {lease.Grant.Lease}"));
+
+    /// <summary>The same for anything that lives by a lease.</summary>
+    internal static Breach? Check(Tenure lease, string subject)
+    {
+        long safeUntilUs = lease.SafeUntilUs();
+        bool hadKeys = false;
+        Exchange? end = null;
+        foreach (Exchange exchange in lease.Exchanges.Where(exchange => exchange.Outcome is ExchangeOutcome.Done or ExchangeOutcome.Gone))
+        {
+            if (exchange.Keys is not (0 or Keys))
+            {
+                return new Breach(subject, "had only some of its keys", Invariant($"{exchange} found {exchange.Keys} of {Keys}"));
+            }
+
+            bool isAlive = exchange.IsDone && (exchange.Kind != ExchangeKind.Read || exchange.Keys > 0);
+            if (isAlive && end is not null)
+            {
+                return new Breach(subject, "came back", $"it was gone after {end}, but {exchange} found it");
+            }
+
+            // An empty list proves nothing until the keys are known to have been written.
+            hadKeys |= isAlive && exchange.Kind is ExchangeKind.Write or ExchangeKind.Read;
+            if (exchange.Outcome == ExchangeOutcome.Gone || exchange.Kind == ExchangeKind.Release || (hadKeys && !isAlive))
+            {
+                end ??= exchange;
+            }
+        }
+
+        return end?.AnsweredUs < safeUntilUs
+            ? new Breach(subject, "ended early", Invariant($"it had to last until {safeUntilUs / 1e6:0.000} s, but {end} found it gone")) : null;
+    }
+}
