@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using RaftStore.Kvctl.Output;
 using RaftStore.Verification;
+using RaftStore.Verification.Coordination;
 using RaftStore.Verification.Pages;
 
 namespace RaftStore.Kvctl.Check;
@@ -29,7 +30,7 @@ internal static class CheckReport
         }
 
         body.Append("</div>\n");
-        foreach (string sentence in new[] { Meaning, Unanswered(summary) }.Concat(Troubles(summary)).OfType<string>())
+        foreach (string sentence in Breaches(summary).Append(Meaning).Append(Unanswered(summary)).Concat(Troubles(summary)).OfType<string>())
         {
             body.Append(CultureInfo.InvariantCulture, $"<p class=\"why\">{Html.Escape(sentence)}</p>");
         }
@@ -62,7 +63,7 @@ internal static class CheckReport
             text.Append(CultureInfo.InvariantCulture, $"  {label}: {value}\n");
         }
 
-        foreach (string trouble in Troubles(summary))
+        foreach (string trouble in Troubles(summary).Concat(Breaches(summary)))
         {
             text.Append(CultureInfo.InvariantCulture, $"  {Escape.Line(trouble)}\n");
         }
@@ -108,7 +109,23 @@ internal static class CheckReport
         }
 
         json.WriteEndObject();
+        json.WriteStartObject("coordination");
+        foreach ((string name, _, int count) in summary.Coordination.Counts)
+        {
+            json.WriteNumber(name, count);
+        }
+
+        json.WriteEndObject();
         json.WriteStartArray("violations");
+        foreach (Breach breach in summary.Coordination.Breaches)
+        {
+            json.WriteStartObject();
+            json.WriteString("key", breach.Subject);
+            json.WriteString("title", breach.Title);
+            json.WriteString("text", breach.Text);
+            json.WriteEndObject();
+        }
+
         foreach (Violation violation in summary.Result.Violations)
         {
             json.WriteStartObject();
@@ -137,6 +154,7 @@ internal static class CheckReport
     {
         "linearizable" => summary.LeftOut.Count == 0 ? "linearizable, and all nodes have the same state" : "linearizable, and all voters have the same state",
         "not-linearizable" => "not linearizable",
+        "coordination-wrong" => "a lease, a session or a lock broke a rule",
         "undecided" => "undecided: the search took too long",
         "watch-wrong" => "linearizable, but a watch missed a write or showed a wrong one",
         "states-differ" => "the nodes have different states",
@@ -163,7 +181,13 @@ internal static class CheckReport
         yield return ($"{Number((summary.LongestGap.ToUs - summary.LongestGap.FromUs) / 1000)} ms", "longest without a write");
         yield return (summary.States.AreEqual switch { true => "equal", false => "different", null => "not compared" }, "state hashes");
         yield return (string.Create(CultureInfo.InvariantCulture, $"{summary.Result.Elapsed.TotalSeconds:0.0} s"), "to check the history");
+        foreach ((_, string label, int count) in summary.Coordination.Counts)
+        {
+            yield return (Number(count), label);
+        }
     }
+
+    private static IEnumerable<string> Breaches(CheckSummary summary) => summary.Coordination.Breaches.Select(breach => breach.Text);
 
     private static string? Unanswered(CheckSummary summary) => summary.CountOf(OperationOutcome.Ok) == summary.History.Count ? null
         : "Not every request was answered: a node that is down, cut off or without a leader refuses or stays silent. That costs time, not data: a cluster "
@@ -179,6 +203,11 @@ internal static class CheckReport
         if (summary.States.Trouble is { } trouble)
         {
             yield return $"The states could not be compared: {trouble}.";
+        }
+
+        if (summary.Coordination.Unchecked.Count > 0)
+        {
+            yield return $"Not checked, because no client could use them: {string.Join(", ", summary.Coordination.Unchecked)}.";
         }
 
         if (summary.LacksFaults)

@@ -14,13 +14,14 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Units of the history's clock per second: microseconds.</summary>
     public const long UnitsPerSecond = 1_000_000;
 
-    /// <summary>How long to try to delete its keys.</summary>
+    /// <summary>How long to try to delete its keys and revoke its leases.</summary>
     private static readonly TimeSpan CleanUpMax = TimeSpan.FromSeconds(30);
 
     private readonly Stopwatch _clock = new();
     private readonly LeaderLog _leaders = new();
+    private readonly List<Task> _revocations = [];
 
-    /// <summary>Runs the check. Always ends the faults and deletes the keys before it returns.</summary>
+    /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys before it returns.</summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
         NodeConnection[] connections =
@@ -33,7 +34,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
         finally
         {
-            await DeleteKeysAsync();
+            await Task.WhenAll(_revocations.Append(DeleteKeysAsync()));
             foreach (NodeConnection connection in connections)
             {
                 connection.Dispose();
@@ -46,11 +47,15 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         DateTime started = DateTime.UtcNow;
         string? version = await VersionOfAsync(connections[0], cancellationToken);
         CheckLoad load = new(options, connections, _clock);
+        CoordinationCheck coordination = new(options, load);
         CheckWorker[] workers = [.. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number))];
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
         using WatchCheck watch = new(session.Client, options.Prefix);
         await watch.BeginAsync(cancellationToken);
-        long drivenUs = await DriveAsync(load, workers, faults, cancellationToken);
+        long drivenUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
+
+        // Any lease makes the log grow every second, and the states can only be compared while it stands still.
+        _revocations.AddRange(coordination.OpenLeases.Select(RevokeAsync));
         if (faults.Refusal is { } refusal)
         {
             throw new UsageException(refusal);
@@ -94,13 +99,15 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             States = states.Without(members.LeftOut),
             IsWatchWrong = missed.Count > 0,
             WatchedChanges = watch.Count,
+            Coordination = coordination.Judge(),
             Troubles = troubles,
         }.WithGap();
     }
 
     /// <summary>Runs the clients and the faults for the requested time.</summary>
     /// <returns>How long that was, in microseconds.</returns>
-    private async Task<long> DriveAsync(CheckLoad load, CheckWorker[] workers, FaultDriver faults, CancellationToken cancellationToken)
+    private async Task<long> DriveAsync(
+        CheckLoad load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
     {
         long drivenUs;
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.GivenUp);
@@ -110,6 +117,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         _clock.Start();
         Task progress = ShowProgressAsync(load, faults, finished.Token);
         Task driving = Task.WhenAll(workers.Select(worker => Task.Run(() => worker.RunAsync(over.Token), CancellationToken.None)));
+        Task coordinating = coordination.RunAsync(over.Token);
         Task hurting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(faultsOver.Token);
         try
         {
@@ -122,7 +130,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             await hurting;
             drivenUs = NodeConnection.NowUs(_clock);
             await over.CancelAsync();
-            await driving;
+            await Task.WhenAll(driving, coordinating);
             await finished.CancelAsync();
             await progress;
         }
@@ -161,19 +169,22 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
     }
 
-    private async Task DeleteKeysAsync()
-    {
-        if (options.KeepsKeys)
-        {
-            return;
-        }
+    private Task DeleteKeysAsync() => options.KeepsKeys ? Task.CompletedTask : CleanUpAsync(
+        limit => DelCommand.DeletePrefixAsync(session, Session.KeyBytes("prefix", options.Prefix), limit),
+        $"check: some keys under {options.Prefix} remain; delete them with kvctl del --prefix {options.Prefix}");
 
+    private Task RevokeAsync(long lease) => CleanUpAsync(
+        limit => session.Client.Leases.RevokeAsync(lease, limit),
+        string.Create(CultureInfo.InvariantCulture, $"check: lease {lease} remains; it ends by itself within ten minutes"));
+
+    private async Task CleanUpAsync(Func<CancellationToken, Task> removeAsync, string noteIfFailed)
+    {
         using var limit = new CancellationTokenSource(CleanUpMax);
         while (true)
         {
             try
             {
-                await DelCommand.DeletePrefixAsync(session, Session.KeyBytes("prefix", options.Prefix), limit.Token);
+                await removeAsync(limit.Token);
                 return;
             }
             catch (Exception exception) when (exception is RaftStoreException or OperationCanceledException)
@@ -181,7 +192,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
                 // A cluster may need a moment after its faults have ended.
                 if (limit.IsCancellationRequested)
                 {
-                    session.Note($"check: some keys under {options.Prefix} remain; delete them with kvctl del --prefix {options.Prefix}");
+                    session.Note(noteIfFailed);
                     return;
                 }
             }

@@ -37,16 +37,20 @@ internal sealed record CheckSummary
     /// <summary>How many changes the watch showed.</summary>
     public int WatchedChanges { get; init; }
 
+    /// <summary>What the check of leases, sessions and locks found.</summary>
+    public CoordinationResult Coordination { get; init; } = new([], [], []);
+
     /// <summary>Problems other than violations.</summary>
     public required IReadOnlyList<string> Troubles { get; init; }
 
     /// <summary>The longest time without an acknowledged write while the clients ran, in microseconds of the run.</summary>
     public (long FromUs, long ToUs) LongestGap { get; private init; }
 
-    /// <summary>One word for scripts: linearizable, not-linearizable, undecided, watch-wrong, states-differ or states-unknown.</summary>
+    /// <summary>One word for scripts: linearizable, not-linearizable, coordination-wrong, undecided, watch-wrong, states-differ or states-unknown.</summary>
     public string Verdict => Result.Verdict switch
     {
         Verification.Verdict.NotLinearizable => "not-linearizable",
+        _ when Coordination.Breaches.Count > 0 => "coordination-wrong",
         Verification.Verdict.GaveUp => "undecided",
         _ when IsWatchWrong => "watch-wrong",
         _ => States.AreEqual switch { true => "linearizable", false => "states-differ", null => "states-unknown" },

@@ -75,6 +75,20 @@ internal sealed class NodeConnection : IDisposable
         return ended with { AnsweredAt = NowUs(_clock) };
     }
 
+    /// <summary>Sends any request, and returns whether it succeeded and the answer's body; null if there is no answer.</summary>
+    public async Task<(bool IsOk, byte[] Body)?> SendAsync(HttpRequestMessage request)
+    {
+        try
+        {
+            using HttpResponseMessage response = await _http.SendAsync(request);
+            return (response.StatusCode == HttpStatusCode.OK, await response.Content.ReadAsByteArrayAsync());
+        }
+        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException or IOException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>The JSON answer to a GET; null if there is none.</summary>
     public async Task<JsonElement?> JsonAsync(string path, CancellationToken cancellationToken = default)
     {

@@ -13,6 +13,9 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
     /// <summary>The most errors that are reported one by one.</summary>
     private const int ErrorsMax = 10;
 
+    /// <summary>The writes of leases, sessions and locks are not in the history.</summary>
+    private readonly string _ignoredPrefix = prefix + CoordinationCheck.Folder;
+
     private readonly Dictionary<(long Revision, string Key), string?> _seen = [];
     private readonly CancellationTokenSource _stop = new();
     private Task _watching = Task.CompletedTask;
@@ -102,7 +105,11 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
                 foreach (KeyChange change in update.Changes)
                 {
                     string? value = change.Kind == KeyChangeKind.Put ? Encoding.UTF8.GetString(change.Item.Value.Span) : null;
-                    _seen.Add((update.Revision, Encoding.UTF8.GetString(change.Item.Key.Span)), value);
+                    string key = Encoding.UTF8.GetString(change.Item.Key.Span);
+                    if (!key.StartsWith(_ignoredPrefix, StringComparison.Ordinal))
+                    {
+                        _seen.Add((update.Revision, key), value);
+                    }
                 }
 
                 Volatile.Write(ref _newest, update.Revision);

@@ -36,7 +36,7 @@ internal static class CheckCommand
         var keep = new Option<bool>("--keep-keys") { Description = "Keep the keys that the check wrote under check/." };
         var command = new Command("check",
             "Checks that the cluster is linearizable: runs concurrent clients against all nodes, records every answer, then looks for an order of the "
-            + "operations that explains them all. Exits with 6 if there is none, or if the nodes' states differ.")
+            + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
         {
             duration, chaos, script, seed, clients, keys, rate, patience, report, keep,
         };

@@ -33,6 +33,9 @@ internal sealed class LyingStore : IDisposable
     /// <summary>Whether watches miss every tenth change, but not the newest.</summary>
     public bool WatchesMissChanges { get; init; }
 
+    /// <summary>Sees each request first, one at a time. The store answers if this returns null.</summary>
+    public Func<ScriptedRequest, Reply?>? AnswerFirst { get; init; }
+
     /// <summary>Completes at the first write.</summary>
     public Task Written => _written.Task;
 
@@ -56,7 +59,7 @@ internal sealed class LyingStore : IDisposable
         {
             (string path, _, string query) = request.Target.Split('?', 2) is [var first, var second]
                 ? (first, '?', second) : (request.Target, '?', string.Empty);
-            return path switch
+            return AnswerFirst?.Invoke(request) ?? path switch
             {
                 "/v1/cluster" => Reply.Json(200,
                     $$"""{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":["""

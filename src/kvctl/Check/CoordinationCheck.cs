@@ -1,0 +1,75 @@
+using RaftStore.Verification.Coordination;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary>Runs the clients of leases, sessions and one lock, and has the models judge their answers.</summary>
+internal sealed class CoordinationCheck
+{
+    /// <summary>Their keys are in this folder of the run's prefix.</summary>
+    public const string Folder = "c/";
+
+    /// <summary>Clients of each kind. With three, a lock has a holder and a queue.</summary>
+    private const int ClientsPerKind = 3;
+
+    /// <summary>The most breaches of one rule that are reported.</summary>
+    private const int BreachesPerRuleMax = 3;
+
+    private readonly List<CoordinationClient> _clients = [];
+
+    public CoordinationCheck(CheckRunOptions options, CheckLoad load)
+    {
+        Random seeds = new(options.Seed);
+        for (int i = 0; i < ClientsPerKind; i++)
+        {
+            _clients.Add(new LeaseUser(load, seeds.Next(), $"{options.Prefix}{Folder}lease/"));
+            _clients.Add(new SessionUser(load, seeds.Next(), $"{options.Prefix}{Folder}session/"));
+            _clients.Add(new LockUser(load, seeds.Next(), $"{options.Prefix}{Folder}lock"));
+        }
+    }
+
+    /// <summary>The leases that the clients had when they stopped, including those of sessions and of the lock.</summary>
+    public IEnumerable<long> OpenLeases => _clients.Select(client => client.OpenLease).Where(lease => lease != 0);
+
+    public Task RunAsync(CancellationToken stop) => Task.WhenAll(_clients.Select(client => Task.Run(() => client.RunAsync(stop), CancellationToken.None)));
+
+    /// <summary>Judges the answers. The clients must have stopped.</summary>
+    public CoordinationResult Judge()
+    {
+        Tenure[] leases = TenuresOf<LeaseUser>();
+        Tenure[] sessions = TenuresOf<SessionUser>();
+        Tenure[] holds = TenuresOf<LockUser>();
+        IEnumerable<Breach> breaches = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<Breach>()
+            .Concat(LockModel.Check(holds).Reverse());
+        IGrouping<long, Exchange>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
+            .Where(same => same.Any(write => write.IsDone))];
+        (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length)];
+        return new CoordinationResult(
+            [.. breaches.GroupBy(breach => breach.Title).SelectMany(rule => rule.Take(BreachesPerRuleMax))],
+            [
+                ("leases", "leases", leases.Length),
+                ("leasesExpired", "leases that expired", leases.Count(HasExpired)),
+                ("sessionWrites", "session writes", tries.Length),
+                ("sessionWritesRetried", "session writes retried after no answer",
+                    tries.Count(same => same.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == ExchangeOutcome.Unknown))),
+                ("lockGrants", "lock grants", holds.Length),
+                ("fencedWrites", "fenced writes applied", holds.SelectMany(Writes).Count(write => write.IsDone)),
+                ("fencedWritesRefused", "fenced writes refused", holds.SelectMany(Writes).Count(write => write.Outcome == ExchangeOutcome.Gone)),
+            ],
+            [.. kinds.Where(kind => kind.Count == 0).Select(kind => kind.Name)]);
+    }
+
+    private static bool HasExpired(Tenure lease) =>
+        lease.Exchanges.FirstOrDefault(exchange => exchange.Kind == ExchangeKind.Release || exchange.Outcome == ExchangeOutcome.Gone)
+            is { Outcome: ExchangeOutcome.Gone };
+
+    private static IEnumerable<Exchange> Writes(Tenure tenure) => tenure.Exchanges.Where(exchange => exchange.Kind == ExchangeKind.Write);
+
+    private Tenure[] TenuresOf<T>() where T : CoordinationClient => [.. _clients.OfType<T>().SelectMany(client => client.Tenures)];
+}
+
+/// <summary>What the check of leases, sessions and locks found.</summary>
+/// <param name="Breaches">The first few breaches of each rule.</param>
+/// <param name="Counts">How much was checked, each with its name in JSON and its label for people.</param>
+/// <param name="Unchecked">Those of "leases", "sessions" and "locks" that no client could use.</param>
+internal sealed record CoordinationResult(
+    IReadOnlyList<Breach> Breaches, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

@@ -1,0 +1,122 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using RaftStore.Verification.Coordination;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary>A client of leases, sessions or locks. Sends one request at a time, each to another node, and records the answers. Not thread-safe.</summary>
+internal abstract class CoordinationClient(CheckLoad load, int seed)
+{
+    /// <summary>The pause before each request. It keeps these clients a small part of the load.</summary>
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
+
+    private int _node;
+
+    /// <summary>Everything that was granted to this client.</summary>
+    public List<Tenure> Tenures { get; } = [];
+
+    /// <summary>The lease that is left to revoke; 0 for none.</summary>
+    public long OpenLease { get; private set; }
+
+    protected Random Random { get; } = new(seed);
+
+    /// <summary>Runs until it is stopped, or the run has sent all the requests it may.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        try
+        {
+            while (true)
+            {
+                await UseOneAsync(stop);
+                OpenLease = 0;
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The run is over.
+        }
+    }
+
+    /// <summary>Asks for one lease, session or lock, and uses it until it has ended.</summary>
+    protected abstract Task UseOneAsync(CancellationToken stop);
+
+    /// <summary>Records a grant, and returns the list for the requests that follow it.</summary>
+    protected List<Exchange> Begin(Exchange grant, long ttlMs)
+    {
+        List<Exchange> exchanges = [grant];
+        Tenures.Add(new Tenure(ttlMs * 1000, exchanges));
+        OpenLease = grant.Lease;
+        return exchanges;
+    }
+
+    protected Task<Exchange> RenewAsync(long lease, CancellationToken stop) =>
+        SendAsync(new(ExchangeKind.Renewal, HttpMethod.Post, $"/v1/leases/{lease}/keepalive") { GoneErrors = ["lease-not-found"] }, stop);
+
+    protected static long IdOf(JsonElement json, string name) => long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
+
+    /// <summary>Sends a request once. A request that was sent still gets its answer after the stop.</summary>
+    /// <exception cref="OperationCanceledException">The run is over, and nothing was sent.</exception>
+    protected async Task<Exchange> SendAsync(Request request, CancellationToken stop)
+    {
+        await Task.Delay(Pause, stop);
+        if (!await load.TakeTurnAsync(stop))
+        {
+            throw new OperationCanceledException();
+        }
+
+        using HttpRequestMessage message = new(request.Method, FormattableString.Invariant(request.Target));
+
+        // Every write has content, so that the handler never resends it by itself.
+        message.Content = request.Method == HttpMethod.Get ? null : new StringContent(request.Body, Encoding.UTF8, "application/json");
+        foreach ((string name, string value) in request.Headers)
+        {
+            message.Headers.Add(name, value);
+        }
+
+        NodeConnection node = NextNode();
+        long sentUs = load.NowUs;
+        (bool IsOk, byte[] Body)? answer = await node.SendAsync(message);
+        Exchange unknown = new(request.Kind, ExchangeOutcome.Unknown, node.Node.Name, SentUs: sentUs, AnsweredUs: load.NowUs);
+        try
+        {
+            return answer switch
+            {
+                (true, var body) => request.Read(unknown with { Outcome = ExchangeOutcome.Done }, JsonElement.Parse(body)),
+                (false, var body) => unknown with { Outcome = OutcomeOf(request, JsonElement.Parse(body)) },
+                null => unknown,
+            };
+        }
+        catch (Exception exception) when (exception is JsonException or InvalidOperationException or KeyNotFoundException or FormatException
+            or OverflowException)
+        {
+            // An answer with an invalid body proves nothing.
+            return unknown;
+        }
+    }
+
+    private static ExchangeOutcome OutcomeOf(Request request, JsonElement problem) =>
+        request.GoneErrors.Any(name => problem.GetProperty("type").ValueEquals("urn:raftstore:error:" + name)) ? ExchangeOutcome.Gone
+        : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied") ? ExchangeOutcome.NotApplied
+        : ExchangeOutcome.Unknown;
+
+    /// <summary>The next node in turn. Skips those that have just failed to answer, unless all have.</summary>
+    private NodeConnection NextNode()
+    {
+        IEnumerable<int> turns = Enumerable.Range(_node + 1, load.Nodes.Count).Select(turn => turn % load.Nodes.Count);
+        _node = turns.MinBy(node => load.Nodes[node].QuietUntilUs > load.NowUs);
+        return load.Nodes[_node];
+    }
+
+    /// <summary>What to send, and how to read the answer.</summary>
+    protected sealed record Request(ExchangeKind Kind, HttpMethod Method, FormattableString Target, string Body = "")
+    {
+        public IReadOnlyList<(string Name, string Value)> Headers { get; init; } = [];
+
+        /// <summary>The errors that mean <see cref="ExchangeOutcome.Gone"/>.</summary>
+        public IReadOnlyList<string> GoneErrors { get; init; } = [];
+
+        /// <summary>Adds what the body of a success says.</summary>
+        public Func<Exchange, JsonElement, Exchange> Read { get; init; } = (done, _) => done;
+    }
+}

@@ -1,0 +1,68 @@
+using RaftStore.Verification.Coordination;
+using static System.FormattableString;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary>Attaches keys to a lease and renews it for a while. Then revokes it or lets it expire, and tries to bring it back.</summary>
+internal sealed class LeaseUser(CheckLoad load, int seed, string prefix) : CoordinationClient(load, seed)
+{
+    protected override async Task UseOneAsync(CancellationToken stop)
+    {
+        // Some leases outlast an election, and some do not.
+        int ttlMs = Random.Next(1000, 3000);
+        Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/leases", Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
+        {
+            Read = (done, json) => done with { Lease = IdOf(json, "id") },
+        }, stop);
+        if (!grant.IsDone)
+        {
+            return;
+        }
+
+        List<Exchange> exchanges = Begin(grant, ttlMs);
+        string keys = Invariant($"{prefix}{grant.Lease}/");
+        Request attach = Attach(keys, grant.Lease);
+        Request revoke = new(ExchangeKind.Release, HttpMethod.Delete, $"/v1/leases/{grant.Lease}") { GoneErrors = ["lease-not-found"] };
+        Request list = new(ExchangeKind.Read, HttpMethod.Get, $"/v1/kv?prefix={Uri.EscapeDataString(keys)}")
+        {
+            Read = (done, json) => done with { Keys = json.GetProperty("items").GetArrayLength() },
+        };
+        do
+        {
+            exchanges.Add(await SendAsync(attach, stop));
+        }
+        while (exchanges[^1].Outcome is ExchangeOutcome.Unknown or ExchangeOutcome.NotApplied);
+
+        int renewals = Random.Next(10);
+        bool revokes = Random.Next(2) == 0;
+        do
+        {
+            if (renewals > 0)
+            {
+                renewals--;
+                exchanges.Add(await RenewAsync(grant.Lease, stop));
+            }
+            else if (revokes)
+            {
+                exchanges.Add(await SendAsync(revoke, stop));
+            }
+
+            exchanges.Add(await SendAsync(list, stop));
+        }
+        while (exchanges[^1] is not { IsDone: true, Keys: 0 });
+
+        exchanges.Add(await RenewAsync(grant.Lease, stop));
+        exchanges.Add(await SendAsync(attach, stop));
+        exchanges.Add(await SendAsync(list, stop));
+    }
+
+    private static Request Attach(string keys, long lease)
+    {
+        IEnumerable<string> puts = Enumerable.Range(0, LeaseModel.Keys)
+            .Select(key => Invariant($$$"""{"put":{"key":"{{{keys}}}{{{key}}}","value":"held","lease":"{{{lease}}}"}}"""));
+        return new(ExchangeKind.Write, HttpMethod.Post, $"/v1/txn", $$"""{"encoding":"utf8","success":[{{string.Join(',', puts)}}]}""")
+        {
+            GoneErrors = ["lease-not-found"],
+        };
+    }
+}

@@ -1,0 +1,59 @@
+using System.Globalization;
+using System.Text.Json;
+using RaftStore.Verification.Coordination;
+using static System.FormattableString;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary>Takes a lock and writes its token to the key of the same name, behind the fence. Gives the lock back or lets it expire. Like a holder that was
+/// paused, it keeps writing until the fence refuses.</summary>
+internal sealed class LockUser(CheckLoad load, int seed, string name) : CoordinationClient(load, seed)
+{
+    /// <summary>The least that the API allows, so that a holder who is stuck at a paused node loses the lock.</summary>
+    private const int TtlMs = 1000;
+
+    private readonly string _name = Uri.EscapeDataString(name);
+
+    protected override async Task UseOneAsync(CancellationToken stop)
+    {
+        // Without an owner, each request is a claim of its own, and no two may get the same token.
+        string terms = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{Random.Next(3) * 250}}ms"}""");
+        Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", terms)
+        {
+            Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
+        }, stop);
+        if (!grant.IsDone)
+        {
+            return;
+        }
+
+        List<Exchange> exchanges = Begin(grant, TtlMs);
+        long token = grant.Revision;
+        Request release = new(ExchangeKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}") { GoneErrors = ["lock-held", "lock-not-held"] };
+        Request write = new(ExchangeKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", Invariant($"{token}"))
+        {
+            Headers = [("RaftStore-Fence", Invariant($"{_name}={token}"))],
+            GoneErrors = ["fence-failed"],
+            Read = (done, json) => done with { Revision = json.GetProperty("revision").GetInt64(), Replaced = WriteOf(json.GetProperty("prev")) },
+        };
+        for (int writes = Random.Next(1, 4); writes > 0; writes--)
+        {
+            exchanges.Add(await SendAsync(write, stop));
+            exchanges.Add(await RenewAsync(grant.Lease, stop));
+        }
+
+        if (Random.Next(8) > 0)
+        {
+            exchanges.Add(await SendAsync(release, stop));
+        }
+
+        do
+        {
+            exchanges.Add(await SendAsync(write, stop));
+        }
+        while (exchanges[^1].Outcome != ExchangeOutcome.Gone);
+    }
+
+    private static (long Token, long Revision)? WriteOf(JsonElement item) => item.ValueKind == JsonValueKind.Null ? null
+        : (long.Parse(item.GetProperty("value").GetBytesFromBase64(), CultureInfo.InvariantCulture), item.GetProperty("modRevision").GetInt64());
+}

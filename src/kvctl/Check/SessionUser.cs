@@ -1,0 +1,62 @@
+using RaftStore.Verification.Coordination;
+using static System.FormattableString;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary>Writes one key in a session. Repeats each write until it is acknowledged, then repeats it or an older one once more, and reads the key.</summary>
+internal sealed class SessionUser(CheckLoad load, int seed, string prefix) : CoordinationClient(load, seed)
+{
+    /// <summary>The API promises ten minutes, for sessions and for their results.</summary>
+    private const long TtlMs = 10 * 60 * 1000;
+
+    protected override async Task UseOneAsync(CancellationToken stop)
+    {
+        Exchange grant = await OpenAsync(stop);
+        List<Exchange> exchanges = Begin(grant, TtlMs);
+        string key = Uri.EscapeDataString(Invariant($"{prefix}{grant.Lease}/count"));
+        Request read = new(ExchangeKind.Read, HttpMethod.Get, $"/v1/kv?prefix={key}")
+        {
+            Read = (done, json) => done with { Version = json.GetProperty("items").EnumerateArray().Sum(item => item.GetProperty("version").GetInt64()) },
+        };
+        for (long sequence = 1; exchanges[^1].Outcome != ExchangeOutcome.Gone;)
+        {
+            exchanges.Add(await WriteAsync(grant.Lease, key, sequence, stop));
+            if (exchanges[^1].IsDone)
+            {
+                // The cluster may have forgotten the oldest of these, and must still not apply it again.
+                exchanges.Add(await WriteAsync(grant.Lease, key, Math.Max(1, sequence - Random.Next(SessionModel.ResultsKept + 1)), stop));
+                exchanges.Add(await SendAsync(read, stop));
+                sequence++;
+            }
+        }
+    }
+
+    /// <summary>All tries share one idempotency key, so that a lost answer leaves no session behind. Any of them may have opened it.</summary>
+    private async Task<Exchange> OpenAsync(CancellationToken stop)
+    {
+        Request open = new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/sessions")
+        {
+            Headers = [("Idempotency-Key", $"check-{Guid.NewGuid():n}")],
+            Read = (done, json) => done with { Lease = IdOf(json, "id") },
+        };
+        Exchange grant = await SendAsync(open, stop);
+        while (!grant.IsDone)
+        {
+            grant = await SendAsync(open, stop) with { SentUs = grant.SentUs };
+        }
+
+        return grant;
+    }
+
+    private async Task<Exchange> WriteAsync(long session, string key, long sequence, CancellationToken stop)
+    {
+        (string, string) once = ("Idempotency-Key", Invariant($"{session}.{sequence}"));
+        Request write = new(ExchangeKind.Write, HttpMethod.Put, $"/v1/kv/{key}", Invariant($"{sequence}"))
+        {
+            Headers = sequence > SessionModel.ResultsKept ? [once, ("RaftStore-Session-Ack", Invariant($"{sequence - SessionModel.ResultsKept}"))] : [once],
+            GoneErrors = ["session-expired"],
+            Read = (done, json) => done with { Revision = json.GetProperty("revision").GetInt64(), Version = json.GetProperty("version").GetInt64() },
+        };
+        return await SendAsync(write, stop) with { Sequence = sequence };
+    }
+}
