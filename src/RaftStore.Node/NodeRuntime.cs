@@ -188,7 +188,7 @@ public sealed class NodeRuntime : IDisposable
         {
             long startedTicks = Stopwatch.GetTimestamp();
             _replica.ResumeMode = _place.ResumeMode;
-            _replica.RunOnce(_clock.NowMs);
+            _replica.RunOnce(_clock.NowMs, _clock);
             _place.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
             if (_log.HasWork && !WriteOrLeaveToTheOther())
             {
@@ -200,7 +200,7 @@ public sealed class NodeRuntime : IDisposable
 
         if (!IsFatal)
         {
-            _replica.RunOnce(_clock.NowMs);
+            _replica.RunOnce(_clock.NowMs, _clock);
             _replica.AbandonWaiters();
 
             // The pump starts no more writes. The ones it has started are written and synced before the threads end.

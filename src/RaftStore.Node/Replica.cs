@@ -203,10 +203,12 @@ public sealed class Replica
     /// <summary>Handles every queued input and its consequences. Applies committed entries for a few milliseconds, and leaves the rest to the next runs. Pump
     /// thread.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
+    /// <param name="clock">Read again once the inputs are taken. If the thread stood still in between, a renewal would otherwise be dated before it was sent.
+    /// Null if no time passes during a run.</param>
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost data that it had confirmed: the node must stop (exit code 3).</exception>
-    public bool RunOnce(long nowMs) => _pass.Run(nowMs);
+    public bool RunOnce(long nowMs, NodeClock? clock = null) => _pass.Run(nowMs, clock);
 
     /// <summary>On which threads callers continue. Pump thread.</summary>
     internal ResumeMode ResumeMode

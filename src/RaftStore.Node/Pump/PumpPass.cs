@@ -56,12 +56,12 @@ internal sealed class PumpPass
     /// <inheritdoc cref="PumpParts.MakeJob"/>
     public JobProposals MakeJob() => _all.MakeJob();
 
-    /// <summary>Runs one pass.</summary>
-    /// <returns>True if there was anything to do.</returns>
-    public bool Run(long nowMs)
+    /// <inheritdoc cref="Replica.RunOnce"/>
+    public bool Run(long nowMs, NodeClock? clock)
     {
         _context.NowMs = Math.Max(_context.NowMs, nowMs);
         bool worked = TakeInputs();
+        _context.NowMs = Math.Max(_context.NowMs, clock?.NowMs ?? nowMs);
         Tick();
         foreach (PumpPart part in _parts)
         {
