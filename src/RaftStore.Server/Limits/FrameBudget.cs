@@ -24,6 +24,9 @@ internal sealed class FrameBudget
     private const byte PaddedFlag = 8;
     private const int PaddingBytesMax = 256;
 
+    /// <summary>Room for every setting there is. A longer frame repeats them, and counts as several.</summary>
+    private const int SettingsBytesMax = 64;
+
     /// <summary>For each stream, a client may set a priority, open a window and cancel it, whatever the server sends.</summary>
     private const int RepliesPerStream = 3;
 
@@ -47,6 +50,7 @@ internal sealed class FrameBudget
         Headers = 1,
         Priority = 2,
         Reset = 3,
+        Settings = 4,
         Ping = 6,
         WindowUpdate = 8,
     }
@@ -73,6 +77,7 @@ internal sealed class FrameBudget
         {
             _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
+            _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / SettingsBytesMax : 0;
         }
 
         return _waste <= WastePerSecond;

@@ -52,6 +52,9 @@ public sealed class FrameBudgetTests
     }
 
     [Fact]
+    public void Settings_FewButLong_AreLimited() => Assert.False(Take(Many(5, _ => Frame(Settings, 0, 16_380))));
+
+    [Fact]
     public void Data_OnlyPadding_IsLimited() => Assert.False(Take(Many(FrameBudget.WastePerSecond + 1, _ => [0, 0, 1, Data, 8, 0, 0, 0, 1, 0])));
 
     [Fact]
