@@ -40,7 +40,7 @@ internal sealed class NodeConnection : IDisposable
     public long QuietUntilUs { get; private set; }
 
     /// <summary>The time of the clock in microseconds.</summary>
-    public static long NowUs(Stopwatch clock) => clock.ElapsedTicks * 1_000_000 / Stopwatch.Frequency;
+    public static long NowUs(Stopwatch clock) => clock.Elapsed.Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Sends a request and returns it with its times and its outcome, which is unknown if it was cancelled.</summary>
     public async Task<Operation> RunAsync(Operation operation, CancellationToken stop = default)
