@@ -3,6 +3,7 @@ using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Node;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Watches;

@@ -1,5 +1,6 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Node;
 using RaftStore.Server.Watches;
 
 namespace RaftStore.Server.Etcd;

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using RaftStore.Node;
 
 namespace RaftStore.Server.Watches;
 

@@ -1,3 +1,5 @@
+using RaftStore.Node;
+
 namespace RaftStore.Server.Watches;
 
 /// <summary>Finds the groups that a change concerns, in O(log n) for each that it finds. One thread at a time.</summary>

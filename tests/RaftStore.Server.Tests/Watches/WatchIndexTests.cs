@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Node;
 using RaftStore.Server.Watches;
 
 namespace RaftStore.Server.Tests.Watches;

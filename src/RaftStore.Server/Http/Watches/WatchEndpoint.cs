@@ -1,6 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
+using RaftStore.Node;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;
 using RaftStore.Server.Watches;

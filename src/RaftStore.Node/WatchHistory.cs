@@ -1,9 +1,9 @@
 using RaftStore.Kv;
 
-namespace RaftStore.Server.Watches;
+namespace RaftStore.Node;
 
 /// <summary>Reads what a watch missed from the store's history.</summary>
-internal static class WatchHistory
+public static class WatchHistory
 {
     /// <summary>How many bytes of keys and values are usually read at a time. Between two reads the watch keeps no reference to the state, so that a slow
     /// client does not keep old versions alive.</summary>

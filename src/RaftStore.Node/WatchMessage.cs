@@ -1,14 +1,14 @@
 using RaftStore.Kv;
 
-namespace RaftStore.Server.Watches;
+namespace RaftStore.Node;
 
 /// <summary>One change of a key.</summary>
 /// <param name="Item">The new version. After a deletion it has no value, and its version is 0.</param>
 /// <param name="Previous">What was replaced or deleted, if the watch wants it and there was anything.</param>
-internal readonly record struct WatchedChange(KvItem Item, KvItem? Previous);
+public readonly record struct WatchedChange(KvItem Item, KvItem? Previous);
 
 /// <summary>All changes of one revision that a watch reports. Immutable once it is published.</summary>
-internal sealed class WatchMessage(long revision)
+public sealed class WatchMessage(long revision)
 {
     private readonly List<WatchedChange> _changes = new(capacity: 1);
     private readonly Lock _gate = new();

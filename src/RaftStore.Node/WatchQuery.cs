@@ -1,9 +1,9 @@
 using RaftStore.Kv;
 
-namespace RaftStore.Server.Watches;
+namespace RaftStore.Node;
 
 /// <summary>What a watch reports. Watches with equal queries share their work.</summary>
-internal sealed class WatchQuery(KeyRange keys)
+public sealed class WatchQuery(KeyRange keys)
 {
     /// <summary>The keys.</summary>
     public KeyRange Keys => keys;
