@@ -147,6 +147,24 @@ public static class Situations
         "vote denied",
     ];
 
+    private static readonly string[] OfModelAndWatches =
+    [
+        "answer compared with the model",
+        "lock passed to the next in its queue",
+        "state compared with the model",
+        "transaction refused as a whole",
+        "transaction took its first branch",
+        "transaction took its second branch",
+        "watch continued after a restart",
+        "watch continued after an installed snapshot",
+        "watch continued on another node",
+        "watch ended as compacted",
+        "watch fell behind and read in pieces",
+        "watch reported a key that expired",
+        "watch reported several changes of one revision",
+        "watch waited for a node that was behind it",
+    ];
+
     /// <summary>Situations that must occur in a batch of runs. If one is missing, the faults do not have their intended effect.</summary>
-    public static IReadOnlyList<string> Expected { get; } = [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates];
+    public static IReadOnlyList<string> Expected { get; } = [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModelAndWatches];
 }

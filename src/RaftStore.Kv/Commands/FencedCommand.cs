@@ -33,9 +33,9 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
 
     private string Name { get; }
 
-    private long Token { get; }
+    internal long Token { get; }
 
-    private ReadOnlySpan<byte> Inner { get; }
+    internal ReadOnlySpan<byte> Inner { get; }
 
     /// <summary>Puts a fence around an encoded command.</summary>
     /// <param name="name">The lock's name; see <see cref="LockClaim.IsName"/>.</param>

@@ -43,12 +43,12 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
 
     static int ICommand<OnceCommand>.Layer => 2;
 
-    private string Key { get; }
+    internal string Key { get; }
 
     /// <summary>0, or up to which sequence number the client needs no results any more.</summary>
-    private long Acknowledged { get; }
+    internal long Acknowledged { get; }
 
-    private ReadOnlySpan<byte> Inner { get; }
+    internal ReadOnlySpan<byte> Inner { get; }
 
     /// <summary>True if this can be a key.</summary>
     public static bool IsKey(string text) => text.Length is >= 1 and <= KeyLengthMax && text.All(character => character is > ' ' and <= '~');

@@ -33,9 +33,13 @@ internal sealed class ClusterInvariants
         _messages = new MessageRules(this);
         _resends = new ResendRules(world, this);
         _configurations = new ConfigurationRules(world, this);
-        _logs = new LogRules(this, _configurations);
+        Model = new ModelRules(this);
+        _logs = new LogRules(this, _configurations, Model);
         _platters = new PlatterRules(world, _configurations);
     }
+
+    /// <summary>What the committed log should have done.</summary>
+    public ModelRules Model { get; }
 
     /// <summary>How often each rare situation occurred. If one never occurs in a batch of runs, the batch tests less than we think.</summary>
     public IReadOnlyDictionary<string, long> Sightings => new SortedDictionary<string, long>(_sightings, StringComparer.Ordinal);
@@ -183,6 +187,8 @@ internal sealed class ClusterInvariants
             _world.Workload.IsFinished && Convergence.IsReached(_world),
             $"the cluster has not converged a minute after everything was healed: {Convergence.Describe(_world)}, "
                 + $"{string.Join("; ", _world.Machines.Select(Describe))}");
+        Model.CheckAnswers();
+        _world.Workload.FinishWatches();
         foreach (SimulatedMachine machine in _world.Machines.Where(machine => !machine.Id.IsNone && !machine.IsWiped && !machine.IsDamaged))
         {
             _platters.Inspect(machine);
@@ -308,7 +314,11 @@ internal sealed class ClusterInvariants
         }
 
         UInt128 hash = view.Summary.Hash();
-        if (!_hashes.TryAdd(index, hash))
+        if (_hashes.TryAdd(index, hash))
+        {
+            Model.CheckState(id, view);
+        }
+        else
         {
             Check(_hashes[index] == hash,
                 $"{id} has state hash {view.Hash} at index {index}, but another node had {_hashes[index].ToString("x32", CultureInfo.InvariantCulture)}");

@@ -3,7 +3,7 @@ using RaftStore.Raft;
 namespace RaftStore.Simulation;
 
 /// <summary>Rules about the logs in memory.</summary>
-internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules configurations)
+internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules configurations, ModelRules model)
 {
     private readonly Dictionary<(long FirstIndex, long Term), Known> _known = [];
     private readonly Dictionary<EntryId, EntryBatch> _byEnd = [];
@@ -104,6 +104,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
 
         for (int place = news.Count - 1; place >= 0; place--)
         {
+            model.Commit(news[place]);
             if (news[place].Kind == EntryKind.Configuration)
             {
                 configurations.Commit(news[place], term);

@@ -8,7 +8,7 @@ namespace RaftStore.Simulation;
 /// one claim on the only lock. No other key than theirs is touched.</summary>
 internal sealed class Coordination(World world)
 {
-    private const string Lock = "job";
+    public const string Lock = "job";
 
     /// <summary>A clock that runs slow or fast may shorten a lease by this part of it, in the eyes of a perfect clock.</summary>
     private const double ClockErrorMax = 0.5;
@@ -19,6 +19,9 @@ internal sealed class Coordination(World world)
     private readonly RandomStream _random = new(world.Seed, "coordination");
     private long _fencedWith;
     private long _ids;
+
+    /// <summary>Other commands make another run of a seed. No seed that a test names for a past bug has this remainder.</summary>
+    private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>
     public SimulatedRequest Draw(int number)
@@ -44,6 +47,7 @@ internal sealed class Coordination(World world)
                 : Request("fence", FencedCommand.Encode(Lock, client.Token, PutCommand.Encode(key, "fenced"u8))),
             < 9 => DrawOnce(key, client.Lease),
             9 when _random.OneIn(3) => Request("keep", new PutCommand(key, default, lease: PutLease.Kept) { KeepsValue = true }.Encode()),
+            _ when NestsTransactions && _random.OneIn(2) => DrawNested(key, client.Lease),
             _ => DrawTransaction(key),
         };
     }
@@ -119,6 +123,19 @@ internal sealed class Coordination(World world)
         ifPresent.Delete(new DeleteCommand(key));
         ifPresent.Put(new PutCommand("shared"u8, "1"u8));
         return Request("transaction", new KvTransaction([KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)], ifAbsent, ifPresent).Encode());
+    }
+
+    // The last put is refused if the client has no lease, or if that has ended. Then the first put must not happen either.
+    private SimulatedRequest DrawNested(byte[] key, long lease)
+    {
+        KvOperations ifOften = new();
+        ifOften.Delete(new DeleteCommand(key));
+        KvOperations otherwise = new();
+        otherwise.Put(new PutCommand(key, "nested"u8, lease: PutLease.Of(Math.Max(1, lease))));
+        KvOperations both = new();
+        both.Put(new PutCommand("shared"u8, key));
+        both.Transact(new KvTransaction([KvCompare.Of(key, KvCompareTarget.Version, KvCompareOperator.Greater, _random.Below(4))], ifOften, otherwise));
+        return Request("transaction", new KvTransaction([], both, new KvOperations()).Encode());
     }
 
     private void TakeFenced(Client client, KvResult result)

@@ -19,6 +19,7 @@ internal sealed class SimulatedClient
     private long _dueUs;
     private long _sentAt;
     private long _begun;
+    private long _committedAtBegin;
     private long _compactedAtBegin;
     private long _seenRevision;
     private bool _isQuarantined;
@@ -90,6 +91,7 @@ internal sealed class SimulatedClient
         _request = !IsFinishing ? _workload.DrawRequest(_number, _seenRevision) : _finalAnswers == 0 ? _workload.LastWrite() : _workload.LastRead();
         _begun = _workload.History.Begin();
         _sentAt = _workload.Operations.Now();
+        _committedAtBegin = _world.Invariants.Model.Index;
         _compactedAtBegin = _workload.CompactedRevision;
         long deadlineMs = _machine.NowMs + RequestTimeoutMs;
         if (_request.Command is not null)
@@ -195,6 +197,7 @@ internal sealed class SimulatedClient
         _seenRevision = Math.Max(_seenRevision, result.Revision);
         if (request.Kind == RequestKind.Coordinate)
         {
+            _world.Invariants.Model.Answered(request, _committedAtBegin, result);
             _workload.Coordination.Answered(_number, request, result);
         }
         else if (request.Kind == RequestKind.Compact && result.Status is (KvStatus.Done or KvStatus.AlreadyCompacted or KvStatus.FutureRevision))

@@ -11,6 +11,7 @@ internal sealed class Workload
     public const string LastingKey = "lasting";
 
     private const int KeysMax = 8;
+    private const int Watchers = 3;
     private const int ClientsPerMachine = 2;
     private static readonly string[] Keys = [.. Enumerable.Range(0, KeysMax).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
     private const long ThinkUsMax = 60_000;
@@ -19,6 +20,7 @@ internal sealed class Workload
     private readonly RandomStream _random;
     private readonly List<SimulatedClient> _clients = [];
     private readonly List<Waiting> _waiting = [];
+    private readonly SimulatedWatcher[] _watchers;
     private readonly PastRevisions _past = new();
     private long _values;
     private long _newestRevision;
@@ -29,6 +31,7 @@ internal sealed class Workload
         Operations = new ClientHistory(world);
         _random = new RandomStream(world.Seed, "workload");
         Coordination = new Coordination(world);
+        _watchers = [.. Enumerable.Range(0, Watchers).Select(number => new SimulatedWatcher(world, number))];
     }
 
     /// <summary>The answers that clients received.</summary>
@@ -89,9 +92,14 @@ internal sealed class Workload
         waiting.AnswersSeen = -1;
     }
 
-    /// <summary>The clients that wait for that machine and have an answer take it, in the order in which they asked.</summary>
+    /// <summary>Watchers read. The clients that wait for that machine and have an answer take it, in the order in which they asked.</summary>
     public void AfterPump(SimulatedMachine machine)
     {
+        foreach (SimulatedWatcher watcher in _watchers)
+        {
+            watcher.AfterPump(machine);
+        }
+
         if (machine.Number >= _waiting.Count)
         {
             return;
@@ -199,6 +207,9 @@ internal sealed class Workload
     public SimulatedRequest LastWrite() => SimulatedRequest.Put(KeyName(_random.Below(KeysMax)), NextValue());
 
     public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(KeysMax)));
+
+    /// <summary>Every watcher reads what is left. The cluster must have converged.</summary>
+    public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));
 
     /// <summary>Checks the answers that clients received.</summary>
     public void CheckHistory()

@@ -1,0 +1,110 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Raft;
+
+namespace RaftStore.Simulation;
+
+/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and answers with it. Equal hashes cannot reveal a mistake that all
+/// nodes make; this can.</summary>
+internal sealed class ModelRules(ClusterInvariants invariants)
+{
+    private readonly ModelStore _store = new(invariants);
+
+    // By index: the command's checksum, its answer, and up to which revision history may be gone.
+    private readonly List<(uint Crc, ModelAnswer Answer, long Droppable)> _entries = [default];
+    private readonly List<(SimulatedRequest Request, long After, ModelAnswer Answer)> _answers = [];
+
+    // Gets only the changes of settings, which have no model.
+    private readonly KvStore _settings = new();
+    private long _droppable;
+
+    /// <summary>The last entry that is known to be committed.</summary>
+    public long Index => _entries.Count - 1;
+
+    public ModelKeys Keys => _store.Keys;
+
+    /// <summary>The highest revision that a compaction or the settings allowed a node to drop, as of that entry.</summary>
+    public long DroppableAt(long index) => _entries[(int)index].Droppable;
+
+    /// <summary>Called once for each committed batch, in order.</summary>
+    public void Commit(EntryBatch batch)
+    {
+        ClusterInvariants.Check(batch.FirstIndex == Index + 1, $"{batch} is committed, but the model has entries up to {Index}");
+        foreach (Entry entry in batch)
+        {
+            ModelAnswer answer = entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? Apply(entry, batch.ClusterTimeMs) : default;
+            KvLimits limits = _settings.Current.Limits;
+            while (_droppable < Keys.Revision - limits.HistoryRevisionsMin && batch.ClusterTimeMs - Keys[_droppable + 1].TimeMs >= limits.HistoryAgeMs)
+            {
+                _droppable++;
+            }
+
+            _entries.Add((Crc32C.Compute(entry.Payload), answer, _droppable));
+        }
+    }
+
+    /// <summary>Compares a state with the model if both are at the same entry. The watchers compare the keys.</summary>
+    public void CheckState(NodeId id, KvView view)
+    {
+        if (view.AppliedIndex != Index)
+        {
+            return;
+        }
+
+        ClusterInvariants.Check(view.Revision == Keys.Revision, $"{id} is at revision {view.Revision} after entry {Index}, but the model at {Keys.Revision}");
+        LeasesView leases = view.Table<LeasesView>();
+        int count = 0;
+        foreach (KvLease lease in leases.All)
+        {
+            long? endMs = _store.Leases.GetValueOrDefault(lease.Id)?.EndMs;
+            ClusterInvariants.Check(leases.EndOf(lease) == endMs, $"{id} ends lease {lease.Id} at {leases.EndOf(lease)} ms, but the model at {endMs ?? 0}");
+            count++;
+        }
+
+        ClusterInvariants.Check(count == _store.Leases.Count, $"{id} has {count} leases after entry {Index}, but the model has {_store.Leases.Count}");
+        IEnumerable<(long, long)> claims = view.Table<LocksView>().All(Coordination.Lock).Select(claim => (claim.Lease, claim.Token));
+        ClusterInvariants.Check(claims.SequenceEqual(_store.Claims),
+            $"{id} has the claims [{string.Join(", ", claims)}] after entry {Index}, but the model has [{string.Join(", ", _store.Claims)}]");
+        invariants.Saw("state compared with the model");
+    }
+
+    /// <summary>Keeps an answer for <see cref="CheckAnswers"/>. If the leader died as it answered, the model may not have the entry yet.</summary>
+    /// <param name="after">What <see cref="Index"/> was when the request was sent.</param>
+    public void Answered(SimulatedRequest request, long after, KvResult result)
+    {
+        KvResult told = CommandLayout.TryRead(request.Command, out RenewLeasesCommand _) ? result.Parts[0] : result;
+        _answers.Add((request, after, new ModelAnswer(told.Status, told.Revision, told.Version, told.Lease?.Id ?? 0)));
+    }
+
+    /// <summary>Each answer is the model's answer to the same command, in an entry that was committed after the request was sent.</summary>
+    public void CheckAnswers()
+    {
+        foreach ((SimulatedRequest request, long after, ModelAnswer answer) in _answers)
+        {
+            uint crc = Crc32C.Compute(request.Command);
+            ClusterInvariants.Check(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Answer == answer) > 0,
+                $"'{request.Value}', sent after entry {after}, got an answer that the model never gave: {answer}");
+        }
+
+        invariants.Saw("answer compared with the model", _answers.Count);
+    }
+
+    private ModelAnswer Apply(Entry entry, long timeMs)
+    {
+        if (CommandLayout.TryRead(entry.Payload, out CompactCommand compact))
+        {
+            _droppable = compact.Revision <= Keys.Revision ? Math.Max(_droppable, compact.Revision) : _droppable;
+            return default;
+        }
+
+        if (CommandLayout.TryRead(entry.Payload, out SettingsCommand _))
+        {
+            _settings.Apply(_settings.Current.AppliedIndex + 1, timeMs, entry.Payload);
+            _settings.Publish();
+            return default;
+        }
+
+        return _store.Apply(entry.Id.Index, timeMs, entry.Payload);
+    }
+}

@@ -1,0 +1,211 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Transactions;
+
+namespace RaftStore.Simulation;
+
+/// <summary>The parts of a result that the model predicts.</summary>
+internal readonly record struct ModelAnswer(KvStatus Status, long Revision, long Version, long Lease);
+
+/// <summary>A lease of the model.</summary>
+/// <param name="SettledUpTo">If it serves as a session: its keys up to this sequence number are refused.</param>
+internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsOfOneKey, long SettledUpTo = 0);
+
+/// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real one. It knows the commands that the
+/// workload sends, and no limits: a run reaches none.</summary>
+internal sealed class ModelStore(ClusterInvariants invariants)
+{
+    private readonly Dictionary<string, ModelAnswer> _remembered = [];
+    private long _nextLease;
+    private long _expiryTerm;
+
+    public ModelKeys Keys { get; } = new();
+
+    public Dictionary<long, ModelLease> Leases { get; } = [];
+
+    /// <summary>The lock's queue. The first claim holds it, and only that one has a token.</summary>
+    public List<(long Lease, long Token)> Claims { get; } = [];
+
+    public ModelAnswer Apply(long index, long timeMs, ReadOnlySpan<byte> command)
+    {
+        _nextLease = index * GrantLeaseCommand.IdsPerEntry;
+        Keys.BeginEntry(timeMs);
+        return Apply(command);
+    }
+
+    private ModelAnswer Apply(ReadOnlySpan<byte> command) => command[0] switch
+    {
+        KvTransaction.Kind => Transact(command),
+        ReadRangeCommand.Kind => Answer(),
+        _ when CommandLayout.TryRead(command, out PutCommand put) => Put(put),
+        _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(KeyRange.Only(delete.Key.ToArray())),
+        _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),
+        _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Answer(lease: Grant(grant.TtlMs)),
+        _ when CommandLayout.TryRead(command, out RenewLeasesCommand renew) => Renew(renew.Ids.Single()),
+        _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
+        _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
+        _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
+        _ when CommandLayout.TryRead(command, out OnceCommand once) => Once(once),
+        _ when CommandLayout.TryRead(command, out FencedCommand fenced)
+            => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Answer(KvStatus.FenceFailed),
+        _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
+    };
+
+    private ModelAnswer Answer(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
+
+    private KvStatus? RefusalOf(PutCommand put) => put switch
+    {
+        { Condition.Kind: KvConditionKind.NotExists } when Keys.Find(put.Key) is not null => KvStatus.ConditionFailed,
+        { KeepsValue: true } when Keys.Find(put.Key) is null => KvStatus.KeyNotFound,
+        { Lease.Kind: PutLeaseKind.Existing } when !Leases.ContainsKey(put.Lease.Number) => KvStatus.LeaseNotFound,
+        _ => null,
+    };
+
+    private ModelAnswer Put(PutCommand put)
+    {
+        if (RefusalOf(put) is { } refusal)
+        {
+            return Answer(refusal);
+        }
+
+        KvItem was = Keys.Find(put.Key).GetValueOrDefault();
+        long lease = put.Lease.IsNew ? Grant(put.Lease.Number, isOfOneKey: true) : put.Lease.Kind == PutLeaseKind.Kept ? was.Lease : put.Lease.Number;
+        if (lease != was.Lease)
+        {
+            DropOwnLease(was);
+        }
+
+        return Answer(version: Keys.Put(put.Key, put.KeepsValue ? was.Value.Span : put.Value, lease));
+    }
+
+    private ModelAnswer Delete(KeyRange range)
+    {
+        foreach (KvItem item in Keys.Live.Where(item => range.Contains(item.Key.Span)).ToList())
+        {
+            Keys.Delete(item, expiredLease: 0);
+            DropOwnLease(item);
+        }
+
+        return Answer();
+    }
+
+    private void DropOwnLease(KvItem item)
+    {
+        if (Leases.GetValueOrDefault(item.Lease) is { IsOfOneKey: true })
+        {
+            Leases.Remove(item.Lease);
+        }
+    }
+
+    private ModelAnswer Transact(ReadOnlySpan<byte> command)
+    {
+        _ = TransactionPlan.Read(command.ToArray(), out TransactionPlan plan);
+        bool holds = plan.Compares.All(Holds);
+        List<ReadOnlyMemory<byte>> operations = [.. Choose(plan)];
+        foreach (ReadOnlyMemory<byte> operation in operations)
+        {
+            if (CommandLayout.TryRead(operation.Span, out PutCommand put) && RefusalOf(put) is { } refusal)
+            {
+                invariants.Saw("transaction refused as a whole");
+                return Answer(refusal);
+            }
+        }
+
+        operations.ForEach(operation => Apply(operation.Span));
+        invariants.Saw(holds ? "transaction took its first branch" : "transaction took its second branch");
+        return Answer(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
+    }
+
+    private IEnumerable<ReadOnlyMemory<byte>> Choose(TransactionPlan plan)
+        => (plan.Compares.All(Holds) ? plan.Success : plan.Failure).SelectMany(step => step.Nested is { } nested ? Choose(nested) : [step.Command]);
+
+    private bool Holds(KvCompare compare) => (compare.Target, compare.Operator) switch
+    {
+        (KvCompareTarget.Exists, KvCompareOperator.Equal) => (Keys.Find(compare.Key.Span) is null ? 0 : 1) == compare.Number,
+        (KvCompareTarget.Version, KvCompareOperator.Greater) => Keys.Find(compare.Key.Span)?.Version > compare.Number,
+        _ => throw new SimulationFailureException($"the model does not know the comparison {compare.Target} {compare.Operator}"),
+    };
+
+    private long Grant(long ttlMs, bool isOfOneKey = false)
+    {
+        Leases.Add(_nextLease, new ModelLease(_nextLease, ttlMs, Keys.NowMs + ttlMs, isOfOneKey));
+        return _nextLease++;
+    }
+
+    private ModelAnswer Renew(long id)
+    {
+        if (!Leases.TryGetValue(id, out ModelLease? lease))
+        {
+            return Answer(KvStatus.LeaseNotFound);
+        }
+
+        Leases[id] = lease with { EndMs = Keys.NowMs + lease.TtlMs };
+        return Answer(lease: id);
+    }
+
+    private ModelAnswer End(long id, bool hasExpired)
+    {
+        Keys.Live.Where(item => item.Lease == id).ToList().ForEach(item => Keys.Delete(item, hasExpired ? id : 0));
+        Claims.RemoveAll(claim => claim.Lease == id);
+        if (Claims is [(long next, 0), ..])
+        {
+            Claims[0] = (next, Keys.TakeRevision());
+            invariants.Saw("lock passed to the next in its queue");
+        }
+
+        return Answer(Leases.Remove(id) ? KvStatus.Done : KvStatus.LeaseNotFound);
+    }
+
+    private ModelAnswer Expire(ExpireLeasesCommand expire)
+    {
+        if (expire.Term != _expiryTerm && Leases.Count > 0)
+        {
+            _expiryTerm = expire.Term;
+            Leases.Keys.ToList().ForEach(id => Renew(id));
+        }
+
+        long left = Leases.Count + Keys.Live.Count - expire.Work;
+        while (Leases.Count + Keys.Live.Count > left && Leases.Values.MinBy(lease => (lease.EndMs, lease.Id)) is { } first && first.EndMs <= Keys.NowMs)
+        {
+            End(first.Id, hasExpired: true);
+        }
+
+        return Answer();
+    }
+
+    private ModelAnswer Acquire(long ttlMs)
+    {
+        Claims.Add((Grant(ttlMs), Claims.Count == 0 ? Keys.TakeRevision() : 0));
+        return Answer(version: Claims[^1].Token, lease: Claims[^1].Lease);
+    }
+
+    // A run is too short for a result to be forgotten because of its age.
+    private ModelAnswer Once(OnceCommand once)
+    {
+        bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);
+        if (isOpen && !_remembered.ContainsKey(once.Key))
+        {
+            _remembered.Add(once.Key, Apply(once.Inner));
+        }
+
+        return _remembered.GetValueOrDefault(once.Key, Answer(KvStatus.SessionExpired));
+    }
+
+    /// <returns>False if the session has ended, or has settled that key.</returns>
+    private bool UseSession(SessionKey key, long acknowledged)
+    {
+        if (!Leases.TryGetValue(key.Session, out ModelLease? session))
+        {
+            return false;
+        }
+
+        for (long sequence = session.SettledUpTo + 1; sequence <= acknowledged; sequence++)
+        {
+            _remembered.Remove(new SessionKey(key.Session, sequence).ToString());
+        }
+
+        Leases[key.Session] = session with { SettledUpTo = Math.Max(session.SettledUpTo, acknowledged) };
+        Renew(key.Session);
+        return key.Sequence > session.SettledUpTo;
+    }
+}
