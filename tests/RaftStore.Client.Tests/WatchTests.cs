@@ -35,6 +35,17 @@ public sealed class WatchTests
         Assert.Equal([target, target + "&from_revision=8", target + "&from_revision=10"], server.Requests.Select(request => request.Target));
     }
 
+    // Defect: once every node had ended it, it stayed with the last one, even if that was cut off.
+    [Fact]
+    public async Task Watch_EndedByEveryNode_StillMovesOn()
+    {
+        using var restarted = new ScriptedServer((_, before) => Reply.Binary(Encoding.UTF8.GetBytes(before == 0 ? Begin : Change(5, "a"))));
+        using var cutOff = new ScriptedServer(_ => Reply.Binary(Encoding.UTF8.GetBytes(Begin)));
+        using RaftStoreClient client = Clients.Patient(restarted.Endpoint, cutOff.Endpoint);
+
+        Assert.Equal(5, (await client.WatchAsync("k").FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Revision);
+    }
+
     [Theory]
     [InlineData("compacted")]
     [InlineData("lagging")]

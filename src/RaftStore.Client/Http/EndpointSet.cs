@@ -109,7 +109,9 @@ internal sealed class EndpointSet
     {
         lock (_gate)
         {
+            // If all have failed at some time, the search below comes back to where it began.
             _silent[endpoint] = true;
+            _current = _current == endpoint ? (endpoint + 1) % All.Length : _current;
             for (int i = 0; i < All.Length && _silent[_current]; i++)
             {
                 _current = (_current + 1) % All.Length;
