@@ -6,11 +6,17 @@ namespace RaftStore.Kvctl.CommandLine;
 /// <summary>Runs another program, and lets it clean up before it must end.</summary>
 internal static class ChildProcess
 {
+    /// <summary>The exit code after a signal is this plus its number.</summary>
+    private const int EndedBySignal = 128;
+
     /// <summary>How long a program may take to end after Ctrl-C, which a terminal also sends to it.</summary>
     private static readonly TimeSpan TimeToEnd = TimeSpan.FromSeconds(20);
 
     /// <summary>How long it may take after it has been told to end.</summary>
     private static readonly TimeSpan TimeToCleanUp = TimeSpan.FromSeconds(5);
+
+    /// <summary>Ctrl-C ends a shell before kvctl can look for its children, so it looks this often.</summary>
+    private static readonly TimeSpan NotePeriod = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(50);
 
@@ -23,8 +29,14 @@ internal static class ChildProcess
         ProcessTree tree = new(process);
         using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate());
         using var end = CancellationTokenSource.CreateLinkedTokenSource(interrupted, lost);
-        await process.WaitForExitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (await HasEndedAsync(tree, TimeToEnd, lost))
+        Task ending = process.WaitForExitAsync(end.Token);
+        while (await Task.WhenAny(ending, Task.Delay(NotePeriod, CancellationToken.None)) != ending)
+        {
+            tree.NoteChildren();
+        }
+
+        // A program that ends by itself may leave a daemon behind on purpose.
+        if ((!end.IsCancellationRequested && process.ExitCode < EndedBySignal) || await HasEndedAsync(tree, TimeToEnd, lost))
         {
             return process.ExitCode;
         }

@@ -16,6 +16,9 @@ internal sealed partial class ProcessTree(Process root)
     /// <summary>True while any of them runs.</summary>
     public bool IsRunning => FindRunning().Count > 0;
 
+    /// <summary>Remembers those that run now.</summary>
+    public void NoteChildren() => FindRunning();
+
     /// <summary>Asks all of them to end (SIGTERM).</summary>
     public void Terminate() => FindRunning().ForEach(id => _ = Signal(id, 15));
 
@@ -51,7 +54,8 @@ internal sealed partial class ProcessTree(Process root)
         {
             Entry[] all = OperatingSystem.IsLinux() ? [.. Directory.EnumerateDirectories("/proc").Select(Read).OfType<Entry>()] : [];
             List<int> running = root.HasExited ? [] : [root.Id];
-            running.AddRange(all.Where(entry => _seen.Contains((entry.Id, entry.Started))).Select(entry => entry.Id));
+            _seen.IntersectWith(all.Select(entry => (entry.Id, entry.Started)));
+            running.AddRange(_seen.Select(seen => seen.Id));
             for (int i = 0; i < running.Count; i++)
             {
                 int parent = running[i];
