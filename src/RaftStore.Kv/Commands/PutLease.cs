@@ -51,9 +51,10 @@ public readonly record struct PutLease
     /// <summary>True if the key moves to an existing lease.</summary>
     internal bool IsMove(VersionedKey was) => Kind == PutLeaseKind.Existing && was.Live?.Stamp.Lease != Number;
 
-    /// <summary>Whether somebody may give a key this lease: whoever may also end it, because the new key would keep others from that.</summary>
+    /// <summary>Whether somebody may give a key this lease: only if they may renew it, because the new key would keep others from that.</summary>
     internal bool IsAllowed(AccountRights rights, KvState state) =>
-        Kind != PutLeaseKind.Existing || state.Leases.Find(Number) is not { } lease || RevokeLeaseCommand.IsAllowed(lease, rights, state);
+        Kind != PutLeaseKind.Existing || state.Leases.Find(Number) is not { } lease
+        || lease.MayBeRenewedBy(state.Account, rights, state.Locks.Find(lease.Id)?.Name);
 
     /// <summary>Whether the key can have this lease.</summary>
     /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>

@@ -59,7 +59,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     }
 
     /// <summary>Whether the entry's sender may end a lease: its owner may, and so may everybody who may renew it.</summary>
-    internal static bool IsAllowed(KvLease lease, AccountRights rights, KvState state) =>
+    private static bool IsAllowed(KvLease lease, AccountRights rights, KvState state) =>
         lease.IsOwnedBy(state.Account) || lease.MayBeRenewedBy(state.Account, rights, state.Locks.Find(lease.Id)?.Name);
 
     /// <summary>Removes a lease, deletes its keys in byte order, and gives its lock to the next claim. It pauses after each key.</summary>

@@ -35,7 +35,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>The same set, for the applying thread.</summary>
     internal ImmutableSortedSet<byte[]> KeySet { get; init; } = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
 
-    /// <summary>The account that made it, which may add keys to it and end it whatever keys it has; 0 if nobody with an account did.</summary>
+    /// <summary>The account that made it, which may end it whatever keys it has; 0 if nobody with an account did.</summary>
     public long Owner { get; init; }
 
     /// <summary>True if it was opened as a session. Other users may end an ordinary lease without keys, as in etcd, but not a session.</summary>

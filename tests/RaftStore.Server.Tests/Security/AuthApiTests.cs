@@ -122,6 +122,8 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
             Assert.Equal(200, await AskAsync("PUT", $"/v1/kv/other/{lease}?lease={lease}", "1", Root));
         }
 
+        // She could not renew her lease any more, so her key would be lost on it.
+        Assert.Equal(403, await AskAsync("PUT", $"/v1/kv/app/doomed?lease={hers}", "1", $"Basic {_ada}:hers"));
         Assert.Equal(403, await AskAsync("DELETE", $"/v1/leases/{roots}", null, $"Basic {_ada}:hers"));
         Assert.Equal(200, await AskAsync("DELETE", $"/v1/leases/{hers}", null, $"Basic {_ada}:hers"));
 
