@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Threading.Channels;
 using System.Threading.RateLimiting;
 using RaftStore.Server.Http;
+using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Security;
@@ -27,8 +28,11 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly ILogger _log;
     private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
 
-    /// <summary>At this rate a flood needs about a week to fill the default files.</summary>
-    private readonly TokenBucketRateLimiter _floodLines = new(new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) });
+    /// <summary>At this rate a flood needs days to fill the default files. Wrong passwords have their own share, so that cheap requests cannot hide
+    /// them.</summary>
+    private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, bool>(line =>
+        RateLimitPartition.GetTokenBucketLimiter(line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name,
+            _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));
 
     private readonly Task _writing;
     private FileStream? _file;
@@ -65,7 +69,7 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <param name="mayBeFlood">True to only count it if there are many such lines. A stranger could otherwise push all evidence out of the files.</param>
     public void Write(AuditLine line, bool mayBeFlood = false)
     {
-        using RateLimitLease? room = mayBeFlood ? _floodLines.AttemptAcquire() : null;
+        using RateLimitLease? room = mayBeFlood ? _floodLines.AttemptAcquire(line) : null;
         if (room is { IsAcquired: false })
         {
             Interlocked.Increment(ref _skipped);

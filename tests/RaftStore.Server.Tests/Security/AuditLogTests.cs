@@ -113,6 +113,20 @@ public sealed class AuditLogTests : IDisposable
     }
 
     [Fact]
+    public async Task WrongPassword_DuringAFlood_IsWritten()
+    {
+        await using (AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: false), "n1", NullLogger.Instance))
+        {
+            for (int i = 0; i <= 2000; i++)
+            {
+                log.Write(Line("key") with { Outcome = "unauthenticated", About = i == 2000 ? "admin" : null }, mayBeFlood: true);
+            }
+        }
+
+        Assert.True(NewestHas("admin"));
+    }
+
+    [Fact]
     public async Task File_Full_IsRenamedAndTheOldestDeleted()
     {
         await using (AuditLog log = new(new AuditSettings(Path, 1000, RefusesWhenFull: false), "n1", NullLogger.Instance))
