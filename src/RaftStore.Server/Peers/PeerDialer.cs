@@ -10,18 +10,31 @@ namespace RaftStore.Server.Peers;
 /// <param name="standingOf">What a log line adds after a node's id.</param>
 internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> standingOf, OutgoingSetting setting)
 {
+    /// <summary>The peer may get the new authority later than this node.</summary>
+    private const int TrialPauseMs = 5000;
+
     private TlsCredentials? _credentials;
+    private long _nextTrialMs;
     private string? _lastTrouble;
 
     /// <summary>Connects and shakes hands.</summary>
     /// <returns>Null if that failed.</returns>
-    public PeerSocket? TryDial(string address) => TryGreet(address, HandshakeRules.MakeHello(self, peer, channel));
+    public PeerSocket? TryDial(string address)
+    {
+        _credentials = setting.Sockets.Credentials;
+        return TryGreet(address, HandshakeRules.MakeHello(self, peer, channel));
+    }
 
-    /// <summary>True, once, if this node's certificates have changed since it dialled, and the peer accepts the new ones.</summary>
+    /// <summary>True if this node's certificates have changed since it dialled, and the peer accepts the new ones.</summary>
     public bool HasNewCertificates(string address)
     {
-        using PeerSocket? trial = ReferenceEquals(_credentials, setting.Sockets.Credentials)
-            ? null : TryGreet(address, HandshakeRules.MakeHello(self, peer, channel) with { Channel = HelloChannel.Inquiry });
+        if (ReferenceEquals(_credentials, setting.Sockets.Credentials) || Environment.TickCount64 < _nextTrialMs)
+        {
+            return false;
+        }
+
+        using PeerSocket? trial = TryGreet(address, HandshakeRules.MakeHello(self, peer, channel) with { Channel = HelloChannel.Inquiry });
+        _nextTrialMs = trial is null ? Environment.TickCount64 + TrialPauseMs : 0;
         return trial is not null;
     }
 
@@ -30,7 +43,6 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         PeerSocket? socket = null;
         try
         {
-            _credentials = setting.Sockets.Credentials;
             socket = setting.Sockets.Connect(PeerAddress.Parse(address).Resolve(), setting.Limits.ConnectTimeoutMs);
             socket.CheckIsOf(peer.Name, address);
             socket.SendAll(HandshakeFrames.Encode(hello), setting.Limits.HandshakeTimeoutMs);
@@ -44,7 +56,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {
             socket?.Dispose();
-            NoteTrouble(address, e);
+            NoteTrouble(hello.Channel == HelloChannel.Inquiry ? $"{address} with the new certificates (the old connection stays)" : address, e);
             if (e is HandshakeException { Refusal: HelloRefusal.Removed })
             {
                 setting.Events.Removed(e.Message);
