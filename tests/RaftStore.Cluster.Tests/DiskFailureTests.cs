@@ -51,12 +51,17 @@ public sealed class DiskFailureTests
         TestNode node = cluster.Nodes[0];
 
         // The output goes to a process that never reads it. Each change of the faults prints a line, and the pipe holds 64 KiB.
-        node.Start(["sh", "-c", "\"$@\" 2>&1 | sleep 90 >/dev/null 2>&1", "sh", "strace", "-f", "-q", "-o", "/dev/null", "-e", "trace=fdatasync", "-e",
-            "inject=fdatasync:error=EIO:when=400+"]);
+        node.Start(["sh", "-c", "\"$@\" 2>&1 | sleep 90 >/dev/null 2>&1", "sh", "strace", "--seccomp-bpf", "-f", "-q", "-o", "/dev/null",
+            "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO:when=400+"]);
         await cluster.AllReadyAsync();
         for (int i = 0; i < 1500; i++)
         {
             await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", $$"""{"tickFactor":{{1 + (i % 2)}}}""");
+        }
+
+        for (int puts = 0; (await node.Http.PutAsync("k", "v")).Outcome == Outcome.Done; puts++)
+        {
+            Assert.InRange(puts, 0, 2000);
         }
 
         await cluster.HoldsAsync("it is gone", async () => (await node.Http.PutAsync("k", "v")).Outcome != Outcome.Done && !await IsAliveAsync(node), Deadline);

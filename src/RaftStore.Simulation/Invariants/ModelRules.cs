@@ -14,15 +14,15 @@ internal sealed class ModelRules(ClusterInvariants invariants)
     // By index: the command's checksum, its answer, and up to which revision history may be gone.
     private readonly List<(uint Crc, ModelAnswer Answer, long Droppable)> _entries = [default];
     private readonly List<(SimulatedRequest Request, long After, ModelAnswer Answer)> _answers = [];
-
-    // Gets only the changes of settings, which have no model.
-    private readonly KvStore _settings = new();
     private long _droppable;
 
     /// <summary>The last entry that is known to be committed.</summary>
     public long Index => _entries.Count - 1;
 
     public ModelKeys Keys => _store.Keys;
+
+    /// <summary>Gets only the changes of settings, which have no model. It is made during the run, where exceptions of the product are caught.</summary>
+    private KvStore Settings => field ??= new();
 
     /// <summary>The highest revision that a compaction or the settings allowed a node to drop, as of that entry.</summary>
     public long DroppableAt(long index) => _entries[(int)index].Droppable;
@@ -34,7 +34,7 @@ internal sealed class ModelRules(ClusterInvariants invariants)
         foreach (Entry entry in batch)
         {
             ModelAnswer answer = entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? Apply(entry, batch.ClusterTimeMs) : default;
-            KvLimits limits = _settings.Current.Limits;
+            KvLimits limits = Settings.Current.Limits;
             while (_droppable < Keys.Revision - limits.HistoryRevisionsMin && batch.ClusterTimeMs - Keys[_droppable + 1].TimeMs >= limits.HistoryAgeMs)
             {
                 _droppable++;
@@ -100,8 +100,8 @@ internal sealed class ModelRules(ClusterInvariants invariants)
 
         if (CommandLayout.TryRead(entry.Payload, out SettingsCommand _))
         {
-            _settings.Apply(_settings.Current.AppliedIndex + 1, timeMs, entry.Payload);
-            _settings.Publish();
+            Settings.Apply(Settings.Current.AppliedIndex + 1, timeMs, entry.Payload);
+            Settings.Publish();
             return default;
         }
 

@@ -58,6 +58,24 @@ public sealed class WatchApiTests(OneNode node)
     }
 
     [Fact]
+    public async Task Watch_FromAFutureRevision_ReportsNothingOlder()
+    {
+        string key = OneNode.Key();
+        long from = await node.PutAsync(key, "old") + 3;
+        (WatchReader watch, _) = await WatchReader.StartAsync(node.Client, $"key={key}&from_revision={from}");
+        using WatchReader reader = watch;
+
+        long last;
+        do
+        {
+            last = await node.PutAsync(key, "new");
+        }
+        while (last < from);
+
+        Assert.Equal(last, (await reader.ReadChangeAsync()).Id);
+    }
+
+    [Fact]
     public async Task Watch_LastEventId_ContinuesAfterIt()
     {
         string key = OneNode.Key();

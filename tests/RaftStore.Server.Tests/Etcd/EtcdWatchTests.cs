@@ -91,11 +91,14 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
         using var stream = _etcd.Open(EtcdMethods.Watch);
         await CreateAsync(stream, Of(prefix) with { ProgressNotify = true });
         Assert.True((await NextAsync(stream)).Created);
+        TaskCompletionSource told = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Task<long[]>[] writing = [.. Enumerable.Range(0, Writers).Select(writer => Task.Run(async () =>
         {
             long[] revisions = new long[Writes];
             for (int i = 0; i < Writes; i++)
             {
+                // However fast the writes are, some must come after a report of progress.
+                await (i == Writes / 2 ? told.Task.WaitAsync(TimeSpan.FromMinutes(1)) : Task.CompletedTask);
                 revisions[i] = await _etcd.PutAsync($"{prefix}{writer}", $"{i}");
             }
 
@@ -104,7 +107,6 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
 
         List<long> seen = [];
         long progress = 0;
-        int told = 0;
         await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         while (seen.Count < Writers * Writes)
         {
@@ -118,13 +120,12 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
             if (answer.Events is null or [])
             {
                 progress = answer.Header!.Revision;
-                told++;
+                _ = seen.Count > 0 && told.TrySetResult();
                 await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             }
         }
 
         Assert.Equal((await Task.WhenAll(writing)).SelectMany(revisions => revisions).Order(), seen);
-        Assert.True(told > 1, "progress was told while there were changes");
     }
 
     private static WatchCreateRequest Of(string prefix) => new() { Key = Bytes(prefix), RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)) };
