@@ -120,7 +120,11 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
             if (answer.Events is null or [])
             {
                 progress = answer.Header!.Revision;
-                _ = seen.Count > 0 && told.TrySetResult();
+                if (seen.Count > 0)
+                {
+                    told.TrySetResult();
+                }
+
                 await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             }
         }
