@@ -151,8 +151,10 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_UnsafeMemberName_IsRefused()
     {
         using ScriptedServer server = new(
-            _ => Reply.Json(200,
-            """{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":[{"id":"1","name":"--help;","role":"voter","client":"http://127.0.0.1:1"}]}"""));
+            _ => Reply.Json(200, """
+                {"clusterId":"c","leader":"n1","term":1,"commitIndex":1,
+                "members":[{"id":"1","name":"--help;","role":"voter","client":"http://127.0.0.1:1"}]}
+                """));
         Shell.Ran ran = await Shell.RunAsync([server.Endpoint], "check", "--report", _report);
 
         Assert.Equal(2, ran.Code);

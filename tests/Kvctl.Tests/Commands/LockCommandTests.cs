@@ -36,7 +36,8 @@ public sealed class LockCommandTests
     [Fact]
     public async Task Lock_CommandMissing_ExitsWith127AndGivesTheLockBack()
     {
-        using var server = new ScriptedServer(request => Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}"""));
+        using var server = new ScriptedServer(
+            _ => Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}"""));
 
         Shell.Ran ran = await RunAsync(server, "lock", "job", "--", "/no/such/program");
 

@@ -105,7 +105,8 @@ public sealed class TransactionApiTests(OneNode node)
         string key = OneNode.Key();
         await node.PutAsync(key, "here");
         string body = $$$"""
-            {"encoding":"utf8","compare":[{"key":"{{{key}}}","target":"version","op":"=","value":1},{"key":"{{{key}}}","target":"value","op":"=","value":"there"}]}
+            {"encoding":"utf8","compare":[{"key":"{{{key}}}","target":"version","op":"=","value":1},
+            {"key":"{{{key}}}","target":"value","op":"=","value":"there"}]}
             """;
 
         JsonObject explained = await TransactAsync(body, "?explain=true");

@@ -32,7 +32,8 @@ public sealed class AuditLogTests : IDisposable
             await SendAsync(server, "GET", "/v1/kv?prefix=app/", null);
             await SendAsync(server, "GET", "/v1/kv?prefix=app/", null, "root", "hidden");
             await SendAsync(server, "POST", "/v1/txn",
-                """{"encoding":"utf8","compare":[{"key":"a","target":"exists","op":"=","value":false}],"success":[{"put":{"key":"b","value":"hidden"}}]}""", "root", "hidden");
+                """{"encoding":"utf8","compare":[{"key":"a","target":"exists","op":"=","value":false}],"success":[{"put":{"key":"b","value":"hidden"}}]}""",
+                "root", "hidden");
             using EtcdCaller etcd = new(server.BaseAddress);
             await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = "c"u8.ToArray() });
             await etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "ada", Password = "hidden" });

@@ -92,8 +92,10 @@ public sealed class SettingsLoaderTests : IDisposable
     [Fact]
     public void Load_FlagEnvironmentAndFile_FlagWinsThenEnvironment()
     {
-        string file = Write(
-            """{"name": "file", "heartbeat": "11ms", "rate-limit": 5, "insecure": true, "listen": ["http://127.0.0.1:1", "http://127.0.0.1:2"], "Logging": {"LogLevel": {"Default": "Warning"}}}""");
+        string file = Write("""
+            {"name": "file", "heartbeat": "11ms", "rate-limit": 5, "insecure": true, "listen": ["http://127.0.0.1:1", "http://127.0.0.1:2"],
+            "Logging": {"LogLevel": {"Default": "Warning"}}}
+            """);
         Dictionary<string, string> environment = new() { ["RAFTSTORE_NAME"] = "environment", ["RAFTSTORE_HEARTBEAT"] = "12ms", ["HOME"] = "/root" };
 
         ServerSettings settings = Load(["--name", "flag"], environment, file);
