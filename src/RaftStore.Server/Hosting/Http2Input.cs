@@ -5,7 +5,6 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftStore.Server.Limits;
-using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Hosting;
 

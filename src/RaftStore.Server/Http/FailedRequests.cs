@@ -1,6 +1,5 @@
 using RaftStore.Server.Etcd;
 using RaftStore.Server.Hosting;
-using RaftStore.Server.Peers;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 

@@ -1,4 +1,4 @@
-namespace RaftStore.Server.Peers;
+namespace RaftStore.Server;
 
 /// <summary>Limits how often a log line is written, so that strangers cannot fill the disk.</summary>
 internal sealed class LogGate(int intervalMs)
