@@ -16,8 +16,8 @@ internal sealed class ClientInput(PipeReader input, ClientMeter? meter, RecentCl
     private int _reads;
     private int _noted;
 
-    /// <summary>True while every read must move to the thread pool: a TLS handshake takes a millisecond.</summary>
-    public bool IsExpensive { get; set; }
+    /// <summary>True during the TLS handshake. That is slow, so every read moves to the thread pool.</summary>
+    public bool IsInHandshake { get; set; }
 
     /// <inheritdoc/>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -25,7 +25,7 @@ internal sealed class ClientInput(PipeReader input, ClientMeter? meter, RecentCl
         clients.Note(ref _noted);
         ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
         reading = meter is null ? reading : ReadAndCountAsync(reading, meter);
-        bool mustLeave = IsExpensive || ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsMainThread);
+        bool mustLeave = IsInHandshake || ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsMainThread);
         return mustLeave ? ReadElsewhereAsync(reading) : reading;
     }
 

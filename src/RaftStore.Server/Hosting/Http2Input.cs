@@ -8,7 +8,7 @@ using RaftStore.Server.Limits;
 
 namespace RaftStore.Server.Hosting;
 
-/// <summary>Shows what the server reads from an HTTP/2 connection to a <see cref="FrameBudget"/>, and closes the connection if that is spent.</summary>
+/// <summary>Counts the frames of an HTTP/2 connection, and closes it if they exceed the <see cref="FrameBudget"/>.</summary>
 internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output, ILogger log) : PipeReader, IDuplexPipe
 {
     private static readonly LogGate Floods = new(intervalMs: 10_000);

@@ -29,6 +29,6 @@ internal static partial class ServerLog
     public static partial void RequestFailed(ILogger logger, string method, long term, long appliedIndex, Exception exception);
 
     [LoggerMessage(1101, LogLevel.Warning,
-        "Closed the HTTP/2 connection from {Client}: it sent over {Limit} useless frames in a second. If that is no attack, give its calls longer deadlines")]
+        "Closed the HTTP/2 connection from {Client}: it sent over {Limit} useless frames in a second. If it is your client, use longer deadlines")]
     public static partial void Flood(ILogger logger, EndPoint? client, int limit);
 }

@@ -73,7 +73,7 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
     /// <see cref="Right"/> are those of <see cref="AdminRights"/>.</summary>
     private bool IsLimited(ApiRoute route, in Caller caller)
     {
-        // Whoever changes members must also be able to see them.
+        // An operator who changes members must also be able to see them.
         Right admin = route.Name is "status" or "cluster" && caller.IsKnown ? Right.Members : route.Right & (Right)AdminRights.All;
         return !route.IsUnlimited && (admin == Right.None || permissions.Check(new ServiceCall(caller, admin)) is not null);
     }

@@ -24,13 +24,13 @@ internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
     {
         endpoint.Use(next => connection =>
         {
-            InputOf(connection).IsExpensive = true;
+            InputOf(connection).IsInHandshake = true;
             return next(connection);
         });
         endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = handshake => new(OptionsFor(handshake.Connection)) });
         endpoint.Use(next => connection =>
         {
-            InputOf(connection).IsExpensive = false;
+            InputOf(connection).IsInHandshake = false;
             return connection.Features.Get<Trusted>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
         });
     }

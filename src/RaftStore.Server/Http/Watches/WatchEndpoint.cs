@@ -55,7 +55,7 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
                 await stream.ReadAsync(messages, progress, _stopping.Token);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && store.IsCutOff)
                 {
-                    // More progress would keep the client here, while the others go on without this node.
+                    // Another progress event would keep the client on a node that gets no changes.
                     break;
                 }
             }
