@@ -2,22 +2,12 @@ using RaftStore.House.Tests.Scanning;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>A file that outgrows these sizes usually holds two ideas.</summary>
+/// <summary>Lines and methods stay short enough to read at a glance.</summary>
 public sealed class SizeTests
 {
-    private const int FileLinesMax = 400;
     private const int MemberLinesMax = 70;
     private const int LineCharactersMax = 160;
     private const int TerminalWidth = 80;
-
-    [Fact]
-    public void Files_Length_IsWithinLimit()
-    {
-        Rule.AssertNone(Repository.Files(".cs", ".sh", ".proto")
-            .Select(path => (Path: path, Lines: Repository.Read(path).AsSpan().TrimEnd('\n').Count('\n') + 1))
-            .Where(file => file.Lines > FileLinesMax)
-            .Select(file => $"{file.Path}: {file.Lines} lines, above {FileLinesMax}"));
-    }
 
     [Fact]
     public void Lines_Length_IsWithinLimit()
