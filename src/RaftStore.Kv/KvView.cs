@@ -62,8 +62,14 @@ public sealed class KvView
     /// <summary>The replicated limits in force.</summary>
     public KvLimits Limits => Table<SettingsView>().Limits;
 
+    /// <summary>The rules by which the next entry is applied.</summary>
+    public RulesVersion Rules => Table<RulesView>().Version;
+
     /// <summary>The state hash at <see cref="AppliedIndex"/>; see <see cref="StateHash"/>.</summary>
     public string Hash => Summary.HashText();
+
+    /// <summary><see cref="Hash"/> as a number.</summary>
+    public UInt128 HashValue => Summary.Hash();
 
     /// <summary>The state hashes recorded at the last few multiples of <see cref="KvStore.RecordedHashInterval"/>, newest last.</summary>
     public IReadOnlyList<StateHash> RecordedHashes { get; }

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Raft;
 
 namespace RaftStore.Node;
@@ -13,6 +14,9 @@ public sealed class NodeOptions
 
     /// <summary>The Raft group. Messages from another one are refused.</summary>
     public GroupId Group { get; init; }
+
+    /// <summary>The newest rules that this node offers to the cluster. Tests lower it to stand in for an older build.</summary>
+    public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
     /// <summary>Maximum bytes of proposals and reads that may wait for the pump. Further ones are refused.</summary>
     public long InputBytesMax { get; init; } = 32L << 20;

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
+using System.Text.Unicode;
 
 namespace RaftStore.Kv.Auth;
 
@@ -32,7 +33,13 @@ internal ref struct AuthBytes(ReadOnlySpan<byte> source)
 
     internal byte[] ReadBytes() => Take(ReadNumber()).ToArray();
 
-    internal string ReadText() => Encoding.UTF8.GetString(Take(ReadNumber()));
+    /// <summary>Reads UTF-8. Other bytes would grow when they are written again, perhaps beyond what a snapshot accepts.</summary>
+    internal string ReadText()
+    {
+        ReadOnlySpan<byte> text = Take(ReadNumber());
+        _isBroken |= !Utf8.IsValid(text);
+        return Encoding.UTF8.GetString(text);
+    }
 
     /// <summary>Reads the number of parts that follow, each of at least eight bytes.</summary>
     internal int ReadCount()

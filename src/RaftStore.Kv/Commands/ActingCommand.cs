@@ -26,9 +26,9 @@ public readonly ref struct ActingCommand : ICommand<ActingCommand>
 
     static int ICommand<ActingCommand>.Layer => 3;
 
-    private long Account { get; }
+    internal long Account { get; }
 
-    private ReadOnlySpan<byte> Inner { get; }
+    internal ReadOnlySpan<byte> Inner { get; }
 
     /// <summary>Says who asks for an encoded command.</summary>
     public static ReadOnlyMemory<byte> Encode(long account, ReadOnlySpan<byte> command)

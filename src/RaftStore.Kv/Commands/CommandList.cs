@@ -26,6 +26,7 @@ internal static class CommandList
         new CommandKind<ChangeAuthCommand>(),
         new CommandKind<LoginCommand>(),
         new CommandKind<ActingCommand>(),
+        new CommandKind<UpgradeRulesCommand>(),
     ]);
 
     /// <summary>Returns what is wrong with a command, or null.</summary>

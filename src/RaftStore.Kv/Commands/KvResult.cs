@@ -58,7 +58,8 @@ public enum KvStatus : byte
     /// <summary>The put was to keep the value or the lease of a key that does not exist; nothing changed.</summary>
     KeyNotFound = 16,
 
-    /// <summary>A command with the same idempotency key was carried out before, but its result was too long to be remembered.</summary>
+    /// <summary>The command was carried out, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if it was a
+    /// transaction whose comparison failed.</summary>
     ResultForgotten = 17,
 
     /// <summary>Whoever asked for it may not do that; nothing changed, and nothing was looked up.</summary>
@@ -107,6 +108,9 @@ public readonly record struct LeaseTerms(long Id, long TtlMs);
 /// </remarks>
 public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
 {
+    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. Only rules version 1 lets longer ones through.</summary>
+    public const int MaxBytes = KvCommand.ResultBytesMax + ((KvTransaction.TotalMax + 1) * HeaderBytes);
+
     /// <summary>How deeply parts may be nested: 128 transactions, a read in the last one, and its items.</summary>
     internal const int DepthMax = 130;
 
@@ -125,11 +129,11 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     public LeaseTerms? Lease { get; init; }
 
     /// <summary>The length of the encoded result in bytes.</summary>
-    public int EncodedBytes
+    public long EncodedBytes
     {
         get
         {
-            int bytes = HeaderBytes + (Lease is null ? 0 : LeaseBytes) + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
+            long bytes = HeaderBytes + (Lease is null ? 0 : LeaseBytes) + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
             for (int i = 0; i < Parts.Count; i++)
             {
                 bytes += Parts[i].EncodedBytes;
@@ -138,6 +142,10 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             return bytes;
         }
     }
+
+    /// <summary>This result if it has at most <paramref name="maxBytes"/> encoded, otherwise a <see cref="KvStatus.ResultForgotten"/>.</summary>
+    public KvResult LimitTo(int maxBytes)
+        => EncodedBytes <= maxBytes ? this : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null);
 
     /// <summary>Encodes the result for the node that forwarded the command.</summary>
     /// <exception cref="ArgumentException"><paramref name="target"/> is shorter than <see cref="EncodedBytes"/>.</exception>
@@ -173,7 +181,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         for (int i = 0; i < Parts.Count; i++)
         {
             Parts[i].Write(rest);
-            rest = rest[Parts[i].EncodedBytes..];
+            rest = rest[(int)Parts[i].EncodedBytes..];
         }
     }
 

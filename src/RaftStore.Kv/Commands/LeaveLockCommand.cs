@@ -61,7 +61,17 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
             return entry.Unchanged(KvStatus.Done) with { Version = claim.Token };
         }
 
-        entry.GoOnWith(RevokeLeaseCommand.End(entry, state.Leases.Find(Lease)!, hasExpired: false));
+        // A node sends this with the cluster's permissions, so it must not delete keys. They stay until their lease ends.
+        KvLease lease = state.Leases.Find(Lease)!;
+        if (state.Rules >= RulesVersion.V2 && !lease.KeySet.IsEmpty)
+        {
+            state.Locks.LeaseEnded(Lease, state);
+        }
+        else
+        {
+            entry.GoOnWith(RevokeLeaseCommand.End(entry, lease, hasExpired: false));
+        }
+
         return entry.Unchanged(KvStatus.Done);
     }
 }

@@ -7,7 +7,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv;
 
-/// <summary>Carries out another command, unless a command with the same key was carried out in the last <see cref="RememberedMs"/>: then its result is
+/// <summary>Carries out another command, unless the same account has sent one with this key in the last <see cref="RememberedMs"/>: then its result is
 /// returned again. So a client can safely repeat a write whose outcome it does not know.</summary>
 /// <remarks>
 /// <code>
@@ -77,8 +77,9 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
     static string? ICommand<OnceCommand>.Read(ReadOnlySpan<byte> bytes, out OnceCommand command) =>
         TryRead(bytes, out command) ? CommandWrapping.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
 
-    bool ICommand<OnceCommand>.IsAllowed(AccountRights rights, KvState? state) =>
-        rights.IsKnown && (state is not null || CommandList.Find(Inner)!.IsAllowed(Inner, rights, state));
+    /// <remarks>A remembered result reveals as much as a new one, so it needs the same permissions.</remarks>
+    bool ICommand<OnceCommand>.IsAllowed(AccountRights rights, KvState? state)
+        => rights.IsKnown && (state is { Rules: < RulesVersion.V2 } || KvCommand.IsAllowed(Inner, rights));
 
     KvResult ICommand<OnceCommand>.Apply(AppliedEntry entry)
     {
@@ -90,8 +91,15 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
         state.Results.ForgetUpTo(forgottenMs);
 
         // In this order: finding a result that is too old forgets it, and that settles a session's key.
-        RememberedResult? found = state.Results.Find(Key, forgottenMs);
-        bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, entry.Rights, ofSession, Acknowledged);
+        IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
+        RememberedResult? found = state.Results.Find(key, forgottenMs);
+        if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
+        {
+            // The first attempt came before the upgrade to rules version 2.
+            found = old;
+        }
+
+        bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, entry.Rights, key.Account, ofSession, Acknowledged);
         if (found is { } known)
         {
             return known.Digest == digest ? known.ToResult() : entry.Unchanged(KvStatus.KeyReused);
@@ -102,33 +110,33 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
             return entry.Unchanged(KvStatus.SessionExpired);
         }
 
-        if (state.Results.IsFull)
+        if (state.Results.IsFullFor(key.Account))
         {
             return entry.Unchanged(KvStatus.TooManyKeys);
         }
 
-        entry.GoOnWith(CarryOut(entry, Key, digest, Inner.ToArray()));
+        entry.GoOnWith(CarryOut(entry, key, digest, Inner.ToArray()));
         return entry.Result;
     }
 
     /// <summary>Renews the key's session. False if it has ended, is somebody else's, or has settled the key.</summary>
-    private static bool IsOpen(KvState state, AccountRights rights, SessionKey key, long acknowledged)
+    private static bool IsOpen(KvState state, AccountRights rights, long account, SessionKey key, long acknowledged)
     {
         if (state.Leases.Find(key.Session) is not { IsOfOneKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
         {
             return false;
         }
 
-        if (session.MayBeRenewedBy(state.Account, rights, state.Locks.Find(session.Id)?.Name))
+        if (state.MayControlLease(session.Id, rights))
         {
             state.Leases.Renew(session, state.ClusterTimeMs);
         }
 
-        state.Results.Settle(session, acknowledged);
+        state.Results.Settle(account, session, acknowledged);
         return key.Sequence > state.Leases.Find(key.Session)!.SettledUpTo;
     }
 
-    private static IEnumerator CarryOut(AppliedEntry entry, string key, UInt128 digest, byte[] command)
+    private static IEnumerator CarryOut(AppliedEntry entry, IdempotencyKey key, UInt128 digest, byte[] command)
     {
         entry.Result = CommandList.Find(command)!.Apply(command, entry);
 
@@ -136,11 +144,19 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
         yield return null;
         if (entry.Result.Status is not (KvStatus.QuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated))
         {
-            // Long results would soon fill the table for all others.
-            KvResult result = entry.Result.EncodedBytes <= ResultBytesMax ? entry.Result : entry.Unchanged(KvStatus.ResultForgotten);
-            entry.State.Results.Add(new RememberedResult(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, result));
+            entry.State.Results.Add(new RememberedResult(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, Shorten(entry)));
         }
     }
+
+    /// <summary>What is remembered of an entry's result. Long results would soon fill the table.</summary>
+    private static KvResult Shorten(AppliedEntry entry) => entry.Result switch
+    {
+        var result when entry.State.Rules < RulesVersion.V2 => result.EncodedBytes <= ResultBytesMax ? result : entry.Unchanged(KvStatus.ResultForgotten),
+
+        // The response to a failed condition has the key's revision, but not its value.
+        { Status: KvStatus.ConditionFailed, Previous: { } item } result => result with { Previous = item with { Value = default } },
+        var result => result.LimitTo(ResultBytesMax),
+    };
 
     private static bool TryRead(ReadOnlySpan<byte> bytes, out OnceCommand command)
     {

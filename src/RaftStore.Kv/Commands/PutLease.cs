@@ -53,8 +53,7 @@ public readonly record struct PutLease
 
     /// <summary>Whether somebody may give a key this lease: only if they may renew it, because the new key would keep others from that.</summary>
     internal bool IsAllowed(AccountRights rights, KvState state) =>
-        Kind != PutLeaseKind.Existing || state.Leases.Find(Number) is not { } lease
-        || lease.MayBeRenewedBy(state.Account, rights, state.Locks.Find(lease.Id)?.Name);
+        Kind != PutLeaseKind.Existing || state.MayControlLease(Number, rights);
 
     /// <summary>Whether the key can have this lease.</summary>
     /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>

@@ -54,7 +54,8 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
         return null;
     }
 
-    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.IsKnown;
+    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountRights rights, KvState? state)
+        => rights.IsKnown && (state is not { Rules: >= RulesVersion.V2 } || Ids.All(id => state.MayControlLease(id, rights)));
 
     KvResult ICommand<RenewLeasesCommand>.Apply(AppliedEntry entry)
     {

@@ -44,7 +44,8 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     }
 
     bool ICommand<RevokeLeaseCommand>.IsAllowed(AccountRights rights, KvState? state) =>
-        rights.IsKnown && (state?.Leases.Find(Id) is not { } lease || IsAllowed(lease, rights, state));
+        rights.IsKnown && (state is null || state.MayControlLease(Id, rights)
+            || (state.Rules < RulesVersion.V2 && state.Leases.Find(Id)!.IsOwnedBy(state.Account)));
 
     KvResult ICommand<RevokeLeaseCommand>.Apply(AppliedEntry entry)
     {
@@ -57,10 +58,6 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         entry.GoOnWith(End(entry, lease, hasExpired: false));
         return new KvResult(KvStatus.Done, state.Revision, 0, lease.KeySet.Count, null);
     }
-
-    /// <summary>Whether the entry's sender may end a lease: its owner may, and so may everybody who may renew it.</summary>
-    private static bool IsAllowed(KvLease lease, AccountRights rights, KvState state) =>
-        lease.IsOwnedBy(state.Account) || lease.MayBeRenewedBy(state.Account, rights, state.Locks.Find(lease.Id)?.Name);
 
     /// <summary>Removes a lease, deletes its keys in byte order, and gives its lock to the next claim. It pauses after each key.</summary>
     /// <param name="hasExpired">True if it ended by itself. Watches say so.</param>

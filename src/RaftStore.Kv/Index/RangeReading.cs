@@ -1,3 +1,4 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv.Index;
@@ -20,7 +21,8 @@ internal static class RangeReading
     }
 
     /// <summary>Answers a query.</summary>
-    internal static RangeAnswer Answer(this TreeRoot root, in RangeQuery query)
+    /// <param name="except">Keys to leave out of the items; null for none.</param>
+    internal static RangeAnswer Answer(this TreeRoot root, in RangeQuery query, KeyUnion? except = null)
     {
         bool isLatest = query.Revision == 0;
         bool isSorted = query.Order != ItemOrder.Key;
@@ -36,7 +38,8 @@ internal static class RangeReading
         foreach (KeyVersion version in root.VersionsIn(query.Range, isLatest ? long.MaxValue : query.Revision, query.IsDescending && !isSorted))
         {
             count += isLatest ? 0 : 1;
-            if (query.CountOnly || more || !query.Created.Allow(version.CreateRevision) || !query.Modified.Allow(version.ModRevision))
+            if (query.CountOnly || more || !query.Created.Allow(version.CreateRevision) || !query.Modified.Allow(version.ModRevision)
+                || except?.Contains(version.Key) == true)
             {
                 continue;
             }

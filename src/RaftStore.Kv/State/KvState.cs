@@ -47,11 +47,13 @@ internal sealed class KvState
     private long _share;
 
     private readonly SettingsTable _settings;
+    private readonly RulesTable _rules;
 
     internal KvState(KvLimits limits, TableSet? tables = null)
     {
         Tables = tables ?? new TableSet();
         _settings = Tables.Get<SettingsTable>();
+        _rules = Tables.Get<RulesTable>();
         Leases = Tables.Get<LeaseTable>();
         Locks = Tables.Get<LockTable>();
         Results = Tables.Get<ResultTable>();
@@ -79,6 +81,13 @@ internal sealed class KvState
     {
         get => _settings.Limits;
         set => _settings.Limits = value;
+    }
+
+    /// <summary>The rules by which the current entry is applied.</summary>
+    internal RulesVersion Rules
+    {
+        get => _rules.Version;
+        set => _rules.Version = value;
     }
 
     /// <summary>The account that asked for the current entry; 0 for nobody with an account. Not part of the replicated state.</summary>
@@ -149,6 +158,10 @@ internal sealed class KvState
 
     /// <summary>What counts towards the quota.</summary>
     internal long UsedBytes => StoredBytes + Tables.StoredBytes;
+
+    /// <summary>Whether the entry's sender may renew or end a lease, with its keys and its lock. True if there is no such lease.</summary>
+    internal bool MayControlLease(long id, AccountRights rights)
+        => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, rights, Locks.Find(id)?.Name);
 
     /// <summary>Starts an entry.</summary>
     internal void BeginEntry(long index, long clusterTimeMs)

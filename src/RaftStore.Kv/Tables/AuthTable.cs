@@ -97,10 +97,13 @@ public sealed class AuthView : TableView
         Revision = revision;
         IsEnabled = isEnabled;
         Content = content;
+
+        // No node proposes two accounts with one number or one token, but such an entry can be decoded. Then the first account counts.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, Holder>>(() =>
-            Accounts.ToImmutableSortedDictionary(account => account.Number, account => new Holder(account, this)));
+            Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new Holder(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
-            Accounts.Where(account => account.IsToken).ToImmutableSortedDictionary(account => account.Secret, account => account, StringComparer.Ordinal));
+            Accounts.Where(account => account.IsToken).DistinctBy(account => account.Secret)
+                .ToImmutableSortedDictionary(account => account.Secret, account => account, StringComparer.Ordinal));
         Hash = unchecked(sum + Hash128.Of([(ulong)revision, isEnabled ? 1UL : 0]));
     }
 

@@ -35,7 +35,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>The same set, for the applying thread.</summary>
     internal ImmutableSortedSet<byte[]> KeySet { get; init; } = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
 
-    /// <summary>The account that made it, which may end it whatever keys it has; 0 if nobody with an account did.</summary>
+    /// <summary>The account that made it; 0 if nobody with an account did.</summary>
     public long Owner { get; init; }
 
     /// <summary>True if it was opened as a session. Other users may end an ordinary lease without keys, as in etcd, but not a session.</summary>
@@ -54,10 +54,10 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= TtlMsMin and <= TtlMsMax;
 
-    /// <summary>Whether somebody may keep its keys and its lock alive. They must be allowed to take the lock, and to write all the keys. A session is only
+    /// <summary>Whether somebody may renew or end it, or attach a key. They must be allowed to take the lock, and to write all the keys. A session is only
     /// for its owner and root.</summary>
     /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
-    public bool MayBeRenewedBy(long account, AccountRights rights, string? lockName)
+    public bool MayBeControlledBy(long account, AccountRights rights, string? lockName)
     {
         if ((IsSession && !IsOwnedBy(account) && !rights.IsEverything) || (lockName is not null && !LockName.IsAllowed(lockName, rights)))
         {

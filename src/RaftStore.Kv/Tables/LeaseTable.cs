@@ -168,12 +168,12 @@ internal sealed class LeaseTable : Table
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
         // The leader's record is the first one, and then the leases follow in the order of their ids.
-        if (!LeasesView.TryRead(record, out LeaderSpan leader, out KvLease? lease) || (lease is null ? _lastRestored is not null : lease.Id <= _lastRestored))
+        if (!LeasesView.TryRead(record, out LeaderSpan leader, out KvLease? lease) || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored))
         {
             return false;
         }
 
-        _lastRestored = lease?.Id ?? long.MinValue;
+        _lastRestored = lease?.Id;
         if (lease is null)
         {
             _leader = leader;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.Globalization;
 using System.Text;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
@@ -22,7 +23,8 @@ internal sealed class ResultTable(LeaseTable leases) : Table
     /// <summary>How many settled results one command looks for. Time forgets the others.</summary>
     private const int SettledAtOnce = 1000;
 
-    private readonly SortedDictionary<string, long> _byKey = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
+    private readonly SortedDictionary<long, (int Count, long Bytes)> _usageByAccount = [];
     private ImmutableSortedDictionary<long, RememberedResult> _results = ImmutableSortedDictionary<long, RememberedResult>.Empty;
     private UInt128 _sum;
     private long _storedBytes;
@@ -31,8 +33,14 @@ internal sealed class ResultTable(LeaseTable leases) : Table
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
-    /// <summary>True if it takes no further keys.</summary>
-    internal bool IsFull => _results.Count >= CountMax || _storedBytes >= BytesMax;
+    /// <summary>True if it takes no further keys from this account. Anonymous callers (account 0) may fill it.</summary>
+    internal bool IsFullFor(long account)
+    {
+        (int count, long bytes) = _usageByAccount.GetValueOrDefault(account);
+        return account == 0
+            ? _results.Count >= CountMax || _storedBytes >= BytesMax
+            : count >= ShareOf(CountMax, _results.Count) || bytes >= ShareOf(BytesMax, _storedBytes);
+    }
 
     internal override TableView Freeze() => _view ??= new ResultsView(_results, _sum);
 
@@ -41,7 +49,7 @@ internal sealed class ResultTable(LeaseTable leases) : Table
 
     /// <summary>The result for a key, or null. One that is too old is forgotten.</summary>
     /// <param name="afterMs">Cluster time after which a result counts.</param>
-    internal RememberedResult? Find(string key, long afterMs)
+    internal RememberedResult? Find(IdempotencyKey key, long afterMs)
     {
         if (!_byKey.TryGetValue(key, out long index) || _results[index] is not { } result)
         {
@@ -74,12 +82,12 @@ internal sealed class ResultTable(LeaseTable leases) : Table
     }
 
     /// <summary>Settles a session's keys up to this sequence number, and forgets their results.</summary>
-    internal void Settle(KvLease session, long upTo)
+    internal void Settle(long account, KvLease session, long upTo)
     {
         leases.Settle(session.Id, upTo);
-        for (long sequence = Math.Max(session.SettledUpTo, upTo - SettledAtOnce) + 1; sequence <= upTo; sequence++)
+        for (long sequence = upTo; sequence > Math.Max(session.SettledUpTo, upTo - SettledAtOnce); sequence--)
         {
-            if (_byKey.TryGetValue(new SessionKey(session.Id, sequence).ToString(), out long index))
+            if (_byKey.TryGetValue(new IdempotencyKey(account, new SessionKey(session.Id, sequence).ToString()), out long index))
             {
                 Remove(_results[index]);
             }
@@ -97,9 +105,15 @@ internal sealed class ResultTable(LeaseTable leases) : Table
         return true;
     }
 
+    /// <summary>An account may hold as much as is still free: the dynamic threshold of Choudhury and Hahne (1998). So one takes at most half. A small share is
+    /// guaranteed however many are greedy; all guarantees together are one more <paramref name="capacity"/>.</summary>
+    private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.RecordsMax);
+
     private void Remove(RememberedResult result)
     {
-        if (SessionKey.Parse(result.Key) is { } key)
+        // By now the session's id may belong to another account.
+        if (SessionKey.Parse(result.Key.Text) is { } key && leases.Find(key.Session) is { } session
+            && (result.Key.Account == 0 || session.Owner == 0 || session.Owner == result.Key.Account))
         {
             leases.Settle(key.Session, key.Sequence);
         }
@@ -113,9 +127,37 @@ internal sealed class ResultTable(LeaseTable leases) : Table
     {
         UInt128 hash = Hash128.Of(result.Record);
         _sum = unchecked(sign > 0 ? _sum + hash : _sum - hash);
-        _storedBytes += sign * (SnapshotFormat.RecordHeaderBytes + result.Record.Length);
+        long addedBytes = sign * (SnapshotFormat.RecordHeaderBytes + result.Record.Length);
+        _storedBytes += addedBytes;
         _view = null;
+
+        (int count, long bytes) = _usageByAccount.GetValueOrDefault(result.Key.Account);
+        _usageByAccount[result.Key.Account] = (count + sign, bytes + addedBytes);
+        if (count + sign == 0)
+        {
+            _usageByAccount.Remove(result.Key.Account);
+        }
     }
+}
+
+/// <summary>An idempotency key, and the account that it belongs to.</summary>
+/// <param name="Account">0 for anonymous callers, and for everybody under rules version 1.</param>
+/// <param name="Text">The key as the client sent it; it has no spaces.</param>
+internal readonly record struct IdempotencyKey(long Account, string Text) : IComparable<IdempotencyKey>
+{
+    /// <summary>Reads the form of <see cref="ToString"/>; null if it is malformed.</summary>
+    internal static IdempotencyKey? Parse(string stored)
+    {
+        IdempotencyKey key = stored.Split(' ') is [string number, string text]
+            && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long account) ? new(account, text) : new(0, stored);
+        return OnceCommand.IsKey(key.Text) ? key : null;
+    }
+
+    /// <summary>The form in snapshots: <c>ACCOUNT KEY</c>, or only the key for account 0.</summary>
+    public override string ToString() => Account == 0 ? Text : string.Create(CultureInfo.InvariantCulture, $"{Account} {Text}");
+
+    /// <inheritdoc/>
+    public int CompareTo(IdempotencyKey other) => Account == other.Account ? string.CompareOrdinal(Text, other.Text) : Account.CompareTo(other.Account);
 }
 
 /// <summary>The result of a command with an idempotency key.</summary>
@@ -126,7 +168,7 @@ internal sealed class ResultTable(LeaseTable leases) : Table
 /// 16  i64   the entry that carried it out
 /// 24  i64   its cluster time in milliseconds
 /// 32  u8    characters of the key
-/// 33  the key
+/// 33  the key, see <see cref="IdempotencyKey.ToString"/>
 ///     the result, see <see cref="KvResult"/>
 /// </code>
 /// </remarks>
@@ -135,24 +177,26 @@ internal sealed class RememberedResult
     private const int HeaderBytes = 33;
 
     /// <summary>Remembers a result.</summary>
-    internal RememberedResult(string key, UInt128 digest, long index, long timeMs, in KvResult result)
-        : this(key, new byte[HeaderBytes + key.Length + result.EncodedBytes])
+    internal RememberedResult(IdempotencyKey key, UInt128 digest, long index, long timeMs, in KvResult result)
     {
+        string stored = key.ToString();
+        Key = key;
+        Record = new byte[HeaderBytes + stored.Length + result.EncodedBytes];
         BinaryPrimitives.WriteUInt128LittleEndian(Record, digest);
         BinaryPrimitives.WriteInt64LittleEndian(Record.AsSpan(16), index);
         BinaryPrimitives.WriteInt64LittleEndian(Record.AsSpan(24), timeMs);
-        Record[32] = (byte)key.Length;
-        Encoding.ASCII.GetBytes(key, Record.AsSpan(HeaderBytes));
-        result.Write(Record.AsSpan(HeaderBytes + key.Length));
+        Record[32] = (byte)stored.Length;
+        Encoding.ASCII.GetBytes(stored, Record.AsSpan(HeaderBytes));
+        result.Write(EncodedResult);
     }
 
-    private RememberedResult(string key, byte[] record)
+    private RememberedResult(IdempotencyKey key, byte[] record)
     {
         Key = key;
         Record = record;
     }
 
-    internal string Key { get; }
+    internal IdempotencyKey Key { get; }
 
     /// <summary>Everything about it, as a snapshot holds it.</summary>
     internal byte[] Record { get; }
@@ -166,25 +210,26 @@ internal sealed class RememberedResult
     /// <summary>That entry's cluster time.</summary>
     internal long TimeMs => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(24));
 
+    private Span<byte> EncodedResult => Record.AsSpan(HeaderBytes + Record[32]);
+
     /// <summary>The result, as the first caller got it.</summary>
     internal KvResult ToResult()
     {
-        KvInvariant.Check(KvResult.TryRead(Record.AsSpan(HeaderBytes + Key.Length), out KvResult result), "a remembered result cannot be read");
+        KvInvariant.Check(KvResult.TryRead(EncodedResult, out KvResult result), "a remembered result cannot be read");
         return result;
     }
 
     /// <summary>Reads a record; null if it is none.</summary>
     internal static RememberedResult? Read(ReadOnlySpan<byte> record)
     {
-        if (record.Length < HeaderBytes || record.Length - HeaderBytes < record[32])
+        if (record.Length < HeaderBytes || record.Length - HeaderBytes < record[32]
+            || IdempotencyKey.Parse(Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[32]))) is not { } key)
         {
             return null;
         }
 
-        string key = Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[32]));
         RememberedResult result = new(key, record.ToArray());
-        return OnceCommand.IsKey(key) && result is { Index: > 0, TimeMs: >= 0 } && KvResult.TryRead(record[(HeaderBytes + key.Length)..], out _)
-            ? result : null;
+        return result is { Index: > 0, TimeMs: >= 0 } && KvResult.TryRead(result.EncodedResult, out _) ? result : null;
     }
 }
 

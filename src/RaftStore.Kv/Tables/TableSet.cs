@@ -20,6 +20,7 @@ internal sealed class TableSet
             new ResultTable(leases),
             new AuthTable(),
             new LoginTable(),
+            new RulesTable(),
             .. others,
         ];
         _views = new TableViews(FreezeEach());

@@ -30,7 +30,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
         KvState state = entry.State;
-        TransactionCost cost = new(state.Limits, new RevisionLimits(state.CompactedRevision, state.Revision), state.Leases, state.Account);
+        TransactionCost cost = new(state.Rules, state.Limits, new RevisionLimits(state.CompactedRevision, state.Revision), state.Leases, state.Account);
         KvStatus status = cost.AddComparisons(_plan, state.Root);
         if (status != KvStatus.Done)
         {

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Index;
 using RaftStore.Kv.Tables;
@@ -6,14 +7,18 @@ using RaftStore.Kv.Versions;
 namespace RaftStore.Kv.Transactions;
 
 /// <summary>What a transaction would write, delete and return. Everything is checked against the limits before anything changes.</summary>
+/// <param name="rules">The rules in force.</param>
 /// <param name="limits">The limits in force.</param>
 /// <param name="readable">The revisions that can be read.</param>
 /// <param name="leases">All leases; null for a transaction that only reads.</param>
 /// <param name="account">Who asks for it; 0 for nobody.</param>
-internal sealed class TransactionCost(KvLimits limits, RevisionLimits readable, LeaseTable? leases = null, long account = 0)
+internal sealed class TransactionCost(RulesVersion rules, KvLimits limits, RevisionLimits readable, LeaseTable? leases = null, long account = 0)
 {
     /// <summary>The keys to put so far, each with the size of its item in a result.</summary>
     private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
+
+    /// <summary>The keys to delete so far.</summary>
+    private readonly List<KeyRange> _deletes = [];
 
     /// <summary>The lease of each key that gets another one.</summary>
     private readonly List<long> _leased = [];
@@ -95,10 +100,12 @@ internal sealed class TransactionCost(KvLimits limits, RevisionLimits readable, 
 
         if (CommandLayout.TryRead(command, out DeleteCommand delete))
         {
+            _deletes.Add(KeyRange.Only(delete.Key.ToArray()));
             _resultBytes += delete.WantsPrevious ? BytesOf(root.Find(delete.Key).Live) : 0;
         }
         else if (CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange))
         {
+            _deletes.Add(deleteRange.Range);
             _rangeKeys += root.CountLive(deleteRange.Range);
             _resultBytes += deleteRange.WantsPrevious ? root.CountResultBytes(deleteRange.Range, KvCommand.RangeKeysMax, KvCommand.ResultBytesMax) : 0;
         }
@@ -122,16 +129,22 @@ internal sealed class TransactionCost(KvLimits limits, RevisionLimits readable, 
         List<(byte[] Key, long ResultBytes)> seen = query.Revision == 0 && !query.CountOnly ? _puts.FindAll(put => range.Contains(put.Key)) : [];
         _resultBytes += seen.Sum(put => put.ResultBytes);
         long limit = query.CountOnly ? 0 : query.Limit == 0 ? long.MaxValue : query.Limit;
-        if (query.IsSimple)
+
+        // A read that is not simple looks at every key of its range.
+        _rangeKeys += query.IsSimple
+            ? Math.Min(limit, root.CountLive(range) + seen.Count)
+            : seen.Count + root.VersionsIn(range, query.Revision == 0 ? long.MaxValue : query.Revision).Take(limits.RangeKeysMax + 1).Count();
+        if (_rangeKeys > limits.RangeKeysMax)
         {
-            _rangeKeys += Math.Min(limit, root.CountLive(range) + seen.Count);
-            _resultBytes += root.CountResultBytes(range, limit, KvCommand.ResultBytesMax);
+            // The end of the branch refuses it.
             return KvStatus.Done;
         }
 
-        // Such a read looks at every key of the range, so first make sure that there are not too many.
-        _rangeKeys += seen.Count + root.VersionsIn(range, query.Revision == 0 ? long.MaxValue : query.Revision).Take(limits.RangeKeysMax + 1).Count();
-        _resultBytes += _rangeKeys > limits.RangeKeysMax ? 0 : root.Answer(query).Items.Sum(item => KvResult.ItemBytes + item.Key.Length + item.Value.Length);
+        // Other keys move up into the limit in place of those that the transaction has changed. Rules version 1 overlooks that.
+        KeyUnion? changed = rules >= RulesVersion.V2 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
+        _resultBytes += rules < RulesVersion.V2 && query.IsSimple
+            ? root.CountResultBytes(range, limit, KvCommand.ResultBytesMax)
+            : root.Answer(query, except: changed).Items.Sum(item => (long)KvResult.ItemBytes + item.Key.Length + item.Value.Length);
         return KvStatus.Done;
     }
 }

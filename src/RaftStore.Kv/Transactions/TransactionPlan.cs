@@ -17,7 +17,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     internal bool MayWrite => Operations.Any(operation => operation.Nested?.MayWrite ?? operation.Command.Span[0] != ReadRangeCommand.Kind);
 
     /// <summary>True if a branch can make the store larger.</summary>
-    internal bool MayGrow => Operations.Any(operation => KvCommand.MayGrow(operation.Command.Span));
+    internal bool MayGrow => Operations.Any(operation => operation.Nested?.MayGrow ?? KvCommand.MayGrow(operation.Command.Span));
 
     /// <summary>Whether somebody may ask for it: for every comparison and every operation, of both branches.</summary>
     internal bool IsAllowed(AccountRights rights, KvState? state) =>

@@ -8,7 +8,7 @@ internal static class TransactionReading
     /// <summary>Reads at the view's revision.</summary>
     internal static KvResult Read(TransactionPlan plan, KvView view)
     {
-        TransactionCost cost = new(view.Limits, new RevisionLimits(view.CompactedRevision, view.Revision));
+        TransactionCost cost = new(view.Rules, view.Limits, new RevisionLimits(view.CompactedRevision, view.Revision));
         KvStatus status = cost.AddComparisons(plan, view.Root);
         if (status != KvStatus.Done)
         {

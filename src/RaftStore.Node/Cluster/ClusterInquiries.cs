@@ -41,7 +41,10 @@ internal sealed class ClusterInquiries(PumpContext context, MemberCalls calls) :
 
     /// <summary>Handles another member's question. It changes nothing, so it may arrive twice.</summary>
     private void Take(ClusterStatusQuestion question)
-        => context.Outbox.Send(new ClusterStatusAnswer(context.Self, question.From, context.Core.Term, question.Id, context.IsLeader ? OwnView() : null));
+        => context.Outbox.Send(new ClusterStatusAnswer(context.Self, question.From, context.Core.Term, question.Id, context.IsLeader ? OwnView() : null)
+        {
+            MaxRulesVersion = context.Options.MaxRulesVersion,
+        });
 
     private ClusterView OwnView()
     {

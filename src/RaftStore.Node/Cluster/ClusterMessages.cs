@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Node.Calls;
 using RaftStore.Raft;
 
@@ -7,4 +8,8 @@ namespace RaftStore.Node.Cluster;
 internal sealed record ClusterStatusQuestion(NodeId From, NodeId To, long Term, ulong Id) : MemberQuestion(From, To, Term, Id);
 
 /// <summary>The leader's answer; null if the receiver of the question does not lead.</summary>
-internal sealed record ClusterStatusAnswer(NodeId From, NodeId To, long Term, ulong Id, ClusterView? View) : MemberAnswer(From, To, Term, Id);
+internal sealed record ClusterStatusAnswer(NodeId From, NodeId To, long Term, ulong Id, ClusterView? View) : MemberAnswer(From, To, Term, Id)
+{
+    /// <summary>The newest rules that the sender supports, whether it leads or not; 0 from a build that knows no versions.</summary>
+    public RulesVersion MaxRulesVersion { get; init; }
+}

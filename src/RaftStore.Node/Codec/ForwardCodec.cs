@@ -21,7 +21,7 @@ internal static class ForwardCodec
     public static int BytesOf(ReadOnlyMemory<byte> command) => CommandHeaderBytes + command.Length;
 
     /// <summary>A result's length in a frame, in bytes.</summary>
-    public static int BytesOf(in ForwardedResult result) => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? result.Result.EncodedBytes : 0);
+    public static int BytesOf(in ForwardedResult result) => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
     /// <summary>Encodes writes. The first one gets the id <paramref name="firstId"/>, the others the following ids.</summary>
     /// <param name="lengthBytes">The sum of <see cref="BytesOf(ReadOnlyMemory{byte})"/> over the writes.</param>

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using RaftStore.Kv;
 using RaftStore.Node.Cluster;
 using RaftStore.Node.Divergence;
 using RaftStore.Node.Wire;
@@ -178,9 +179,13 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             return null;
         }
 
+        ClusterStatusAnswer response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
+        {
+            MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
+        };
         if (!record.IsLeader)
         {
-            return new ClusterStatusAnswer(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null);
+            return response;
         }
 
         if (record.CommitIndex is < 0 or > FrameReader.NumberMax || WireRecords.FromRecords(record.Members) is not IReadOnlyList<ClusterMemberView> members)
@@ -189,6 +194,6 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
         }
 
         ClusterView view = new(FromLeader: true, envelope.From, envelope.Term, record.CommitIndex, members);
-        return new ClusterStatusAnswer(envelope.From, envelope.To, envelope.Term, record.RequestId, view);
+        return response with { View = view };
     }
 }

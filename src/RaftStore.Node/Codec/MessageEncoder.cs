@@ -147,6 +147,7 @@ internal static class MessageEncoder
     private static ClusterStatusResponse ToRecord(ClusterStatusAnswer answer) => new()
     {
         RequestId = answer.Id,
+        MaxRulesVersion = (int)answer.MaxRulesVersion,
         IsLeader = answer.View is not null,
         CommitIndex = answer.View?.CommitIndex ?? 0,
         Members = [.. (answer.View?.Members ?? []).Select(WireRecords.ToRecord)],

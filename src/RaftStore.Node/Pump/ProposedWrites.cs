@@ -108,7 +108,7 @@ internal sealed class ProposedWrites(PumpContext context, Action<WriteWaiter> re
 
         // In a quarantine the write is applied, but this node's result may differ from the others'.
         return context.Divergence is null
-            ? new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result)
+            ? new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.LimitTo(KvResult.MaxBytes))
             : new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default);
     }
 }

@@ -59,9 +59,11 @@ internal sealed class PumpParts
             _writes,
             new HistoryUpkeep(context, MakeJob(), Applier),
             new LeaseUpkeep(context, MakeJob(), Applier),
+            new RulesUpgrader(context, _calls, MakeJob(), Applier),
             comparison,
             _reads,
             repair,
+            new Checkpointer(context, Applier, start.Log),
             new WaiterDeadlines(context, _writes, _reads),
         ];
 

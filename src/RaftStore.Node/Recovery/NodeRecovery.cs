@@ -18,15 +18,35 @@ public static class NodeRecovery
     /// <param name="nowMs">Monotonic milliseconds, on the clock that <see cref="Replica.RunOnce"/> will get.</param>
     /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the pump.</param>
     /// <param name="report">Called now and then with the progress; may be null.</param>
-    /// <exception cref="DataDirectoryException">Something in the directory is damaged; the message has the file and the offset.</exception>
+    /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replay does not give the state that was recorded. The
+    /// message names the file.</exception>
     /// <exception cref="UnknownCommandException">A newer version wrote an entry.</exception>
     public static RecoveredNode Recover(
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,
             Action<RecoveryProgress>? report = null)
     {
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
-        StateReplay replay = new(snapshots, identity.Founders, RaftOptions.CatchUpBytesDefault, report);
+        StateReplay replay = new(snapshots, identity.Founders, RaftOptions.CatchUpBytesDefault, report)
+        {
+            Checkpoint = ReadCheckpoint(files, directory, identity),
+        };
         WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, identity.Cluster, wal, replay.Snapshot, out RecoveredLog found, replay.Intake);
+        try
+        {
+            found = replay.ApplyUpToCheckpoint(found);
+            if (replay.Mismatch is { } mismatch)
+            {
+                throw new DataDirectoryException(CheckpointFile.PathIn(directory.WalPath), -1,
+                    $"{mismatch}. Acknowledged writes could be lost, so the node does not start. After an upgrade, start the previous version again and "
+                        + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/operations.md");
+            }
+        }
+        catch
+        {
+            log.Dispose();
+            throw;
+        }
+
         replay.Store.Publish();
 
         // The previous process may have ended while it sent an older one.
@@ -46,6 +66,10 @@ public static class NodeRecovery
             new NodeStart(initial, replay.Store, new LogWriter(log, microseconds), snapshots, directory.Quarantine, identity.Founders, microseconds), log,
             found);
     }
+
+    /// <summary>The checkpoint that a replay must match. A quarantined node has none: what it recorded is known to be wrong.</summary>
+    internal static Checkpoint ReadCheckpoint(IFileSystem files, DataDirectory directory, NodeIdentity identity)
+        => directory.Quarantine.Read() is null ? CheckpointFile.Read(files, directory.WalPath, identity.Cluster) : default;
 
     /// <summary>Loads a new state machine from a snapshot file.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>

@@ -53,6 +53,23 @@ internal sealed class StateReplay
     /// <summary>The last applied batches.</summary>
     public IReadOnlyCollection<EntryBatch> Kept => _kept;
 
+    /// <summary>What the log's writer computed.</summary>
+    public Checkpoint Checkpoint { get; init; }
+
+    /// <summary>How the replay differs from the <see cref="Checkpoint"/>; null if it does not, or has not reached it.</summary>
+    public string? Mismatch { get; private set; }
+
+    /// <summary>Applies the log's tail up to the <see cref="Checkpoint"/>. Its entry was applied before, so it is committed, and so is everything before it.
+    /// The log itself only records a commit with the next write.</summary>
+    /// <returns>What is left of the log.</returns>
+    public RecoveredLog ApplyUpToCheckpoint(RecoveredLog log)
+    {
+        List<EntryBatch> tail = [.. log.Batches];
+        int count = tail.FindIndex(batch => batch.Last == Checkpoint.Entry) + 1;
+        tail[..count].ForEach(Apply);
+        return log with { Base = Applied, Batches = tail[count..], CommitIndex = Math.Max(log.CommitIndex, Applied.Index) };
+    }
+
     /// <summary>Applies a batch.</summary>
     /// <exception cref="UnknownCommandException">A newer version wrote an entry.</exception>
     /// <exception cref="KvInvariantException">An invariant of the state machine is broken.</exception>
@@ -64,6 +81,14 @@ internal sealed class StateReplay
         }
 
         Applied = batch.Last;
+        if (Applied == Checkpoint.Entry)
+        {
+            Store.Publish();
+            Mismatch = Store.Current.HashValue == Checkpoint.StateHash
+                ? null
+                : $"replaying the log up to entry {Applied.Index} gives the state hash {Store.Current.Hash}, but its writer had {Checkpoint.StateHash:x32}";
+        }
+
         _kept.Enqueue(batch);
         _keptBytes += batch.LengthBytes;
         while (_keptBytes > _keptBytesMax)

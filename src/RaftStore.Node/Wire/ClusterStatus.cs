@@ -24,7 +24,7 @@ public sealed record ClusterStatusResponse
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
-    /// <summary>False if the receiver does not lead; nothing else is set then.</summary>
+    /// <summary>False if the receiver does not lead; the commit index and the members are not set then.</summary>
     [ProtoMember(2)]
     public bool IsLeader { get; init; }
 
@@ -35,6 +35,10 @@ public sealed record ClusterStatusResponse
     /// <summary>Every member.</summary>
     [ProtoMember(MembersField)]
     public ImmutableArray<MemberStatusRecord> Members { get; init; } = [];
+
+    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the sender supports; 0 from a build that knows no versions.</summary>
+    [ProtoMember(5)]
+    public int MaxRulesVersion { get; init; }
 }
 
 /// <summary>A member's state as the leader knows it; -1 means unknown.</summary>

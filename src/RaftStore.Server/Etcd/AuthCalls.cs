@@ -52,8 +52,8 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
     /// <summary>Changes a user's password.</summary>
     public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, AuthNameRequest request)
     {
-        string hash = await HashAsync(request.Password);
-        return await ChangeAsync(call, rules => AuthService.ChangeUser(rules, FindUser(rules, request.Name).Name, hash, roles: null).Change!);
+        Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", request.Password ?? "", roles: null, KvConditionKind.Exists);
+        return refused is null ? new HeaderResponse { Header = host.Header() } : throw EtcdErrors.Of(refused);
     }
 
     /// <summary>Shows a user's roles. Everybody may see their own.</summary>

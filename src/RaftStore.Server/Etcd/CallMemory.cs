@@ -12,6 +12,9 @@ internal sealed class CallMemory(long bytesMax)
     /// <summary>Less than this is not counted. The number of calls limits it.</summary>
     private const int FreeBytes = 4 << 10;
 
+    /// <summary>A response is encoded into one array, which holds less than 2 GiB. The rest is for the encoding.</summary>
+    private const long MaxResponseBytes = 3L << 29;
+
     private static readonly TimeSpan WatchPause = TimeSpan.FromMilliseconds(50);
 
     private static readonly TimeSpan PublicPatience = TimeSpan.FromSeconds(10);
@@ -51,7 +54,12 @@ internal sealed class CallMemory(long bytesMax)
         long bytes = copies * SizeOf(answer);
         if (bytes > FreeBytes)
         {
-            Take(bytes);
+            bool isTooLarge = bytes > Math.Min(2 * bytesMax, MaxResponseBytes);
+            if (isTooLarge || !TryTake(bytes))
+            {
+                throw HasWritten(answer) ? EtcdErrors.ResponseDropped() : isTooLarge ? EtcdErrors.ResponseTooLarge() : EtcdErrors.TooManyRequests();
+            }
+
             context.Response.RegisterForDispose(new Share(this, bytes));
         }
 
@@ -69,6 +77,11 @@ internal sealed class CallMemory(long bytesMax)
 
         return bytes > FreeBytes ? new Share(this, bytes) : null;
     }
+
+    /// <summary>A plain refusal would tell the client that nothing has happened.</summary>
+    private static bool HasWritten(object? response) => response is DeleteRangeResponse
+        || (response is TxnResponse { Responses: { } parts }
+            && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
 
     private static long SizeOf<T>(T answer) => answer switch
     {

@@ -144,7 +144,8 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         new UnaryMethod<AuthNameRequest, AuthRolesResponse>(EtcdMethods.UserGet, Right.Known, auth.GetUserAsync, "/auth/user/get"),
         new UnaryMethod<EmptyRequest, AuthUsersResponse>(EtcdMethods.UserList, Right.Auth, auth.ListUsersAsync, "/auth/user/list"),
         new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserDelete, Right.Auth, auth.DeleteUserAsync, "/auth/user/delete"),
-        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserChangePassword, Right.Auth, auth.ChangePasswordAsync, "/auth/user/changepw"),
+        new UnaryMethod<AuthNameRequest, HeaderResponse>(
+            EtcdMethods.UserChangePassword, Right.Auth | Right.OrSelf, auth.ChangePasswordAsync, "/auth/user/changepw"),
         new UnaryMethod<UserGrantRoleRequest, HeaderResponse>(EtcdMethods.UserGrantRole, Right.Auth, auth.GrantRoleAsync, "/auth/user/grant"),
         new UnaryMethod<UserRevokeRoleRequest, HeaderResponse>(EtcdMethods.UserRevokeRole, Right.Auth, auth.RevokeRoleAsync, "/auth/user/revoke"),
         new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.RoleAdd, Right.Auth, auth.AddRoleAsync, "/auth/role/add"),

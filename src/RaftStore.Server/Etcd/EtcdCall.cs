@@ -5,4 +5,8 @@ namespace RaftStore.Server.Etcd;
 /// <summary>A call of etcd's API, through gRPC or JSON.</summary>
 /// <param name="Service">The call to the service, with the caller and the right that the method needs.</param>
 /// <param name="Cancelled">Cancelled when the client has gone.</param>
-internal readonly record struct EtcdCall(ServiceCall Service, CancellationToken Cancelled);
+internal readonly record struct EtcdCall(ServiceCall Service, CancellationToken Cancelled)
+{
+    /// <summary>The call to the service.</summary>
+    public ServiceCall Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true } };
+}

@@ -19,6 +19,10 @@ internal static class EtcdErrors
 
     public static RpcException TooManyRequests() => Of(StatusCode.ResourceExhausted, "too many requests");
 
+    public static RpcException ResponseTooLarge() => Of(StatusCode.ResourceExhausted, "the response is too large for this node; read in pages, with a limit");
+
+    public static RpcException ResponseDropped() => Precondition("the write was applied, but this node has no memory for its response; read the keys");
+
     public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
 
     public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");
@@ -46,7 +50,7 @@ internal static class EtcdErrors
     public static RpcException Invalid(string message) => Of(StatusCode.InvalidArgument, message);
 
     /// <summary>The error for somebody who may not read a key.</summary>
-    public static RpcException Of(AccessDeniedException denied) => Of(Permissions.Refuse(denied.IsKnown));
+    public static RpcException Of(AccessDeniedException denied) => Of(denied.IsKnown ? Permissions.Refuse(isKnown: true) : Permissions.LoginEnded());
 
     /// <summary>The error for one of the service's.</summary>
     public static RpcException Of(Problem problem)
@@ -66,6 +70,7 @@ internal static class EtcdErrors
             _ when type == ProblemType.KeyNotFound => (StatusCode.InvalidArgument, "key not found"),
             _ when type == ProblemType.LeaseNotFound => (StatusCode.NotFound, "requested lease not found"),
             _ when type == ProblemType.LeaseExists => (StatusCode.FailedPrecondition, "lease already exists"),
+            _ when type == ProblemType.UserNotFound => (StatusCode.FailedPrecondition, "user name not found"),
             _ when type == ProblemType.MemberNotFound => (StatusCode.NotFound, "member not found"),
             _ when type == ProblemType.NotFound => (StatusCode.Unimplemented, "unknown method"),
             _ when type == ProblemType.HostNotAllowed => (StatusCode.PermissionDenied, problem.Detail),

@@ -15,8 +15,11 @@ internal readonly struct ApiRequest(RequestTarget target, ApiRoute route, Caller
     public RequestTarget Target => target;
 
     /// <summary>The route that it matched.</summary>
-    public ApiRoute Route => route;
+    public ApiRoute Route { get; } = route;
 
-    /// <summary>The call to the service, with the sender and the right that the route requires.</summary>
-    public ServiceCall Call => new(caller, route.Right) { Guard = guard, Audit = audit };
+    /// <summary>The permission that it needs: that of its route, unless the handler asks for more.</summary>
+    public Right Right { get; init; } = route.Right;
+
+    /// <summary>The call to the service, with the sender and that permission.</summary>
+    public ServiceCall Call => new(caller, Right) { Guard = guard, Audit = audit };
 }

@@ -172,6 +172,8 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         bool showsTotals = Permissions.Check(new ServiceCall(caller, Right.Metrics), view.Table<AuthView>()) is null;
         json.WriteNumber("revision"u8, view.Revision);
         json.WriteNumber("compactedRevision"u8, view.CompactedRevision);
+        json.WriteNumber("rulesVersion"u8, (int)view.Rules);
+        json.WriteNumber("maxRulesVersion"u8, (int)RulesVersion.Latest);
         if (showsTotals)
         {
             json.WriteNumber("keys"u8, view.KeyCount);

@@ -14,6 +14,6 @@ internal static class LockNames
         byte[] bytes = new byte[LockClaim.TextBytesMax];
         name = KeyCodec.DecodePercent(text, plusIsSpace: false, bytes, out int length) == KeyDecoding.Done && Utf8.IsValid(bytes.AsSpan(0, length))
             ? Encoding.UTF8.GetString(bytes, 0, length) : "";
-        return name.Length > 0;
+        return LockClaim.IsName(name);
     }
 }

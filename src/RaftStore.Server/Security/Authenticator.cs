@@ -128,9 +128,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
 
         if (account is null || rules is null)
         {
-            return (nobody, rules is not { IsEnabled: true } ? null : unsure ?? new Problem(ProblemType.Unauthenticated,
-                "The token is unknown, or has ended. Log in again, or ask for a new one.")
-            { IsTokenInvalid = true });
+            return (nobody, rules is not { IsEnabled: true } ? null : unsure ?? Permissions.LoginEnded());
         }
 
         if (_known.Count >= KnownMax)

@@ -78,9 +78,19 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
     /// <param name="condition">Whether there must be such a user, or must not.</param>
     public async ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
     {
-        (string? hash, Problem? unusable) = password is null ? (null, null) : await passwords.HashAsync(password);
-        return unusable ?? await ChangeAsync(call, rules => (condition, rules.FindUser(name)) switch
+        // Refuse early, because hashing is slow.
+        (AuthView? current, Problem? unread) = await ReadAsync(call);
+        if ((unread ?? AuthorizeUserChange(call, current!, name, roles)) is { } refused)
         {
+            return refused;
+        }
+
+        (string? hash, Problem? unusable) = password is null ? (null, null) : await passwords.HashAsync(password);
+
+        // The cluster proposes the change. That is safe: it only applies to the very revision of the rules by which it was authorized.
+        return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
+        {
+            _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),
             (KvConditionKind.NotExists, not null) => AuthDecision.Refuse(ProblemType.ConditionFailed, $"There is a user '{name}' already."),
             (KvConditionKind.Exists, null) => AuthDecision.Refuse(ProblemType.UserNotFound, $"There is no user '{name}'."),
             (KvConditionKind.ModRevisionIs, _) => AuthDecision.Refuse(ProblemType.InvalidCondition, "Users have no revisions: use '*'."),
@@ -156,6 +166,17 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
         return outcome.Problem is { } refused ? (null, refused) : (made, null);
     }
 
+    /// <summary>Changing a user needs the permission 'auth'. Users who have a password may change it without, if their roles stay the same.</summary>
+    private static Problem? AuthorizeUserChange(in ServiceCall call, AuthView rules, string name, IReadOnlyList<string>? roles)
+    {
+        if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)
+        {
+            return call.Caller.HasOldPassword(rules) ? Permissions.LoginEnded() : null;
+        }
+
+        return Permissions.Check(call with { Right = Right.Auth }, rules);
+    }
+
     private static AuthAccount NewAccount(AuthView rules, string name, bool isToken) =>
         new(name, isToken, AuthAccount.ClusterNumber + 1 + rules.Revision, Secret: "", SecretRevision: 0, ExpiresMs: 0, Roles: []);
 
@@ -172,6 +193,11 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
         {
             return new Problem(ProblemType.AuthConflict,
                 $"There may be {AuthView.RecordsMax} users, roles and tokens, of {AuthRecord.BytesMax >> 10} KiB each.");
+        }
+
+        if (change.Encode().Length > KvCommand.ValueBytesMax)
+        {
+            return new Problem(ProblemType.AuthConflict, "This changes more accounts than fit into one log entry. Take the role from some of them first.");
         }
 
         IEnumerable<AuthAccount> users = rules.Accounts.Where(account => !change.Removals.Concat(change.Puts).Any(changed => changed.IsSameAs(account)))

@@ -28,8 +28,13 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>True if their token has ended since they showed it.</summary>
     public bool HasExpired => ExpiresMs > 0 && ExpiresMs <= TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>Their rights now, for a stream that they opened earlier. A new password ends what was begun with the old one.</summary>
+    /// <summary>True if their open watches and renewals continue after a password change, as in etcd.</summary>
+    public bool SurvivesPasswordChange { get; init; }
+
+    /// <summary>True if their password has changed since they logged in.</summary>
+    public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
+
+    /// <summary>Their permissions now, for a stream that they opened earlier.</summary>
     public AccountRights RightsBy(AuthView rules) =>
-        HasExpired || (rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision)
-            ? AccountRights.Nobody : rules.RightsOf(Account);
+        HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountRights.Nobody : rules.RightsOf(Account);
 }

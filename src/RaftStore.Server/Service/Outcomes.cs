@@ -85,10 +85,12 @@ internal static class Outcomes
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
             + "Read what is there, open a new session (POST /v1/sessions), and go on with it. If you meant no session, use a key that is not NUMBER.NUMBER."),
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
-            $"This write was applied by revision {result.Revision}, but its answer was too long to be remembered. Read the keys."),
+            result.Version == 0
+                ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."
+                : $"A comparison failed, and the failure branch was applied by revision {result.Revision}. The response was too long to keep. Read the keys."),
         KvStatus.Forbidden or KvStatus.Unauthenticated => Permissions.Refuse(isKnown: result.Status == KvStatus.Forbidden),
         KvStatus.TooManyKeys => new Problem(ProblemType.Overloaded,
-            "The cluster remembers as many idempotency keys as it can. Try again later, or write without a key."),
+            "The cluster remembers as many of your idempotency keys as it can. Try again later, or write without a key."),
         _ => throw new ArgumentOutOfRangeException(nameof(result), result.Status, "Unknown command status."),
     };
 

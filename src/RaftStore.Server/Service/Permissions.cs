@@ -53,8 +53,8 @@ internal sealed class Permissions(NodeHost host)
         }
 
         AccountRights rights = rules.RightsOf(call.Caller.Account);
-        Right missing = call.Right & (Right)AdminRights.All & ~(Right)rights.Admin;
-        return !rights.IsKnown ? Refuse(isKnown: false)
+        Right missing = call.Right.HasFlag(Right.OrSelf) ? Right.None : call.Right & (Right)AdminRights.All & ~(Right)rights.Admin;
+        return !rights.IsKnown ? (call.Caller.IsKnown ? LoginEnded() : Refuse(isKnown: false))
             : missing != Right.None ? new Problem(ProblemType.Forbidden,
                 $"This needs the right '{missing.ToString().ToLowerInvariant()}', which you do not have.")
             : null;
@@ -64,6 +64,10 @@ internal sealed class Permissions(NodeHost host)
     public static Problem Refuse(bool isKnown) => isKnown
         ? new Problem(ProblemType.Forbidden, "You have no right to that. Ask somebody with the right 'auth' for a role that has it.")
         : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");
+
+    /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again when they get it.</summary>
+    public static Problem LoginEnded()
+        => new(ProblemType.Unauthenticated, "The token is unknown, or has ended. Log in again, or ask for a new one.") { IsTokenInvalid = true };
 
     private bool IsAloneWithoutAccounts() => host.Replica?.Status.Role is RaftRole.PreCandidate or RaftRole.Candidate && Rules?.Accounts.Any() == false;
 }

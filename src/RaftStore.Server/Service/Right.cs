@@ -32,4 +32,7 @@ internal enum Right
 
     /// <summary>Read or write the requested keys. That is checked where they are read and written; before that, the caller must show who they are.</summary>
     Keys = 1 << 7,
+
+    /// <summary>Added to an admin permission: users may also make this call about their own account. The handler checks which case it is.</summary>
+    OrSelf = 1 << 8,
 }

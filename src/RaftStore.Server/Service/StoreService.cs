@@ -166,7 +166,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             return (null, read.Problem);
         }
 
-        AccountRights rights = call.Caller.RightsBy(view.Table<AuthView>());
+        AuthView rules = view.Table<AuthView>();
+        AccountRights rights = call.Caller.HasOldPassword(rules) ? AccountRights.Nobody : call.Caller.RightsBy(rules);
         if (!view.MayRead(query.Keys) || !rights.IsKnown)
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);
@@ -225,9 +226,9 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {
         AccountRights rights = caller.RightsBy(view.Table<AuthView>());
-        return !rights.IsKnown ? Permissions.Refuse(isKnown: false)
+        return !rights.IsKnown ? Permissions.LoginEnded()
             : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
-            : lease.MayBeRenewedBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
+            : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
     }
 
     private Problem? Check<TCommand>(in TCommand command)

@@ -45,6 +45,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
         _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
+        _ when CommandLayout.TryRead(command, out UpgradeRulesCommand _) => Answer(),
         _ when CommandLayout.TryRead(command, out OnceCommand once) => Once(once),
         _ when CommandLayout.TryRead(command, out FencedCommand fenced)
             => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Answer(KvStatus.FenceFailed),

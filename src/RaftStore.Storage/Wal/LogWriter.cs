@@ -31,6 +31,7 @@ public sealed class LogWriter
     private List<PersistRequest> _queue = [];
     private List<PersistRequest> _taken = [];
     private long _queuedBytes;
+    private Checkpoint? _checkpoint;
     private long _purgeIndex;
     private PersistToken _purgeAfter;
     private long _neededAfter = long.MaxValue;
@@ -119,7 +120,7 @@ public sealed class LogWriter
         set => Volatile.Write(ref _keptFreeBytes, value);
     }
 
-    private bool HasWorkLocked => _queue.Count > 0 || HasHousekeepingLocked;
+    private bool HasWorkLocked => _queue.Count > 0 || _checkpoint is not null || HasHousekeepingLocked;
 
     private bool HasHousekeepingLocked => _purgeIndex > 0 || _mustYield
         || (_wantsSpare && _microseconds() >= _spareNotBefore);
@@ -134,6 +135,16 @@ public sealed class LogWriter
             Invariant.Check(_queuedBytes <= QueuedBytesMax, $"{_queuedBytes} bytes wait for the log writer, but the limit is {QueuedBytesMax}");
             _queue.Add(request);
             _newestToken = request.Token;
+            WakeLocked();
+        }
+    }
+
+    /// <summary>Queues a checkpoint, in place of one that is still waiting. It is written after the requests before it, so the log has its entry.</summary>
+    public void Enqueue(Checkpoint checkpoint)
+    {
+        lock (_gate)
+        {
+            _checkpoint = checkpoint;
             WakeLocked();
         }
     }
@@ -191,9 +202,15 @@ public sealed class LogWriter
         long purgeIndex;
         long neededAfter;
         bool mustYield;
+        Checkpoint? checkpoint = null;
         lock (_gate)
         {
             TakeLocked();
+            if (_queue.Count == 0)
+            {
+                (checkpoint, _checkpoint) = (_checkpoint, null);
+            }
+
             purgeIndex = _lastToken.Value >= _purgeAfter.Value ? _purgeIndex : 0;
             _purgeIndex = purgeIndex > 0 ? 0 : _purgeIndex;
             neededAfter = _neededAfter;
@@ -222,6 +239,11 @@ public sealed class LogWriter
         if (wrote)
         {
             WriteTaken();
+        }
+
+        if (checkpoint is not null)
+        {
+            _log.Write(checkpoint.Value);
         }
 
         bool changed = Publish();

@@ -21,6 +21,7 @@ public sealed class WriteAheadLog : IDisposable
     private readonly uint _epoch;
     private uint _chain;
     private LogPosition _durableEnd;
+    private CheckpointFile? _checkpoint;
     private Exception? _failure;
 
     private WriteAheadLog(IFileSystem files, string directory, ClusterId cluster, WalOptions options, HardStateFile hardState, DurableEndFile durable,
@@ -173,6 +174,10 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
+    /// <summary>Replaces the checkpoint, without a sync.</summary>
+    /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
+    internal void Write(Checkpoint checkpoint) => _checkpoint!.Write(checkpoint);
+
     /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. Segments with no other entries are recycled, except for
     /// those that followers need after <paramref name="neededAfter"/>, within <see cref="WalOptions.KeptBytesMax"/>. Everything appended must have been
     /// synced.</summary>
@@ -250,6 +255,7 @@ public sealed class WriteAheadLog : IDisposable
         _failure ??= new ObjectDisposedException(nameof(WriteAheadLog));
         _writer.Close();
         _pool.Close();
+        _checkpoint?.Dispose();
         _durable.Dispose();
         _hardState.Dispose();
     }
@@ -283,6 +289,7 @@ public sealed class WriteAheadLog : IDisposable
         DurableFiles.DeleteTemporaries(_files, _directory);
         _files.SyncDirectory(_directory);
         _hardState.Repair();
+        _checkpoint = CheckpointFile.Open(_files, _directory, _cluster);
         if (snapshot.Term > _hardState.Value.Term)
         {
             // A leader's snapshot was installed, and the process died before it wrote down the leader's term. It gave no vote in that term, since a

@@ -11,6 +11,13 @@ internal static class Bytes
 
     internal static byte[] Of(string text) => Encoding.UTF8.GetBytes(text);
 
+    internal static byte[] Of(KvResult result)
+    {
+        byte[] bytes = new byte[result.EncodedBytes];
+        result.Write(bytes);
+        return bytes;
+    }
+
     internal static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
 
     internal static byte[] Numbered(string prefix, int number) => Of(prefix + number.ToString("D6", CultureInfo.InvariantCulture));

@@ -20,7 +20,7 @@ public sealed class PermissionTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
-        string[] rights = [.. Enum.GetValues<Right>().Where(right => right is not (Right.None or Right.Known or Right.Keys)).Select(NameOf)];
+        string[] rights = [.. Enum.GetValues<Right>().Where(right => right is not (Right.None or Right.Known or Right.Keys or Right.OrSelf)).Select(NameOf)];
         await SaveAsync("PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await SaveAsync("PUT /v1/auth/roles/keys", $$"""{"permissions":[{"prefix":"{{RouteExamples.Prefix}}","access":"readwrite"}]}""");
         await SaveAsync("PUT /v1/auth/roles/other", """{"permissions":[{"prefix":"open","access":"readwrite"}]}""");
@@ -85,7 +85,7 @@ public sealed class PermissionTests : IAsyncLifetime
         }
     }
 
-    private static string NameOf(Right right) => right.ToString().ToLowerInvariant();
+    private static string NameOf(Right right) => (right & ~Right.OrSelf).ToString().ToLowerInvariant();
 
     /// <summary>Asks for a route.</summary>
     /// <returns>401 or 403 if the caller was refused; otherwise 0.</returns>

@@ -64,15 +64,18 @@ internal static class RouteExamples
     public static HttpRequestMessage Make(Uri address, ApiRoute route, string method)
     {
         bool opensKeys = route.Right == Right.Keys && !IsStream(route);
+
+        // Whether a request is about the caller's own account shows only if it is well-formed.
+        bool isAboutUser = route.Right.HasFlag(Right.OrSelf);
         if (route.Handle is null)
         {
-            return MakeGrpc(address, route.Path, opensKeys ? Find(message => message.Method == route.Path, route.Path).Protobuf : [0xFF]);
+            return MakeGrpc(address, route.Path, opensKeys ? Find(message => message.Method == route.Path, route.Path).Protobuf : isAboutUser ? [] : [0xFF]);
         }
 
         bool isEtcd = route.Path.StartsWith("/v3", StringComparison.Ordinal);
         string target = route.Path.Replace("{member}", "x", StringComparison.Ordinal).Replace("{name}", "x", StringComparison.Ordinal)
             .Replace("{lease}", "1", StringComparison.Ordinal);
-        (target, string body) = !opensKeys ? (isEtcd || target.Contains('{') ? target : target + "?malformed", "{")
+        (target, string body) = !opensKeys ? (isEtcd || target.Contains('{') ? target : target + "?malformed", isAboutUser ? "{}" : "{")
             : isEtcd ? (target, Messages.TryGetValue(target[target.IndexOf('/', 1)..], out Func<Message>? make) ? make().Json : throw Missing(target))
             : Requests.TryGetValue($"{method} {route.Path}", out (string, string) example) ? example : throw Missing($"{method} {route.Path}");
         HttpRequestMessage request = new(new HttpMethod(method), new Uri(address, target));
@@ -84,13 +87,14 @@ internal static class RouteExamples
         return request;
     }
 
-    private static HttpRequestMessage MakeGrpc(Uri address, string path, byte[] message)
+    /// <summary>Makes a gRPC request with one encoded message.</summary>
+    public static HttpRequestMessage MakeGrpc(Uri address, string path, byte[] message)
     {
         HttpRequestMessage request = new(HttpMethod.Post, new Uri(address, path))
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new ByteArrayContent([0, 0, 0, 0, (byte)message.Length, .. message]),
+            Content = new ByteArrayContent([0, .. BitConverter.GetBytes(IPAddress.HostToNetworkOrder(message.Length)), .. message]),
         };
         request.Headers.TE.Add(new TransferCodingWithQualityHeaderValue("trailers"));
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");

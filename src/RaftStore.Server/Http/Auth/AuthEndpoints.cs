@@ -19,7 +19,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         new ApiRoute("auth", "/v1/auth/disable", "POST", Needs.State, Right.Auth, (context, request) => SwitchAsync(context, request, isOn: false)),
         new ApiRoute("login", "/v1/auth/login", "POST", Needs.State, Right.None, LogInAsync),
         new ApiRoute("auth", "/v1/auth/users", Reading, Needs.State, Right.Auth, ListUsersAsync),
-        new ApiRoute("auth", "/v1/auth/users/{name}", Whole, Needs.State, Right.Auth, HandleUserAsync),
+        new ApiRoute("auth", "/v1/auth/users/{name}", Whole, Needs.State, Right.Auth | Right.OrSelf, HandleUserAsync),
         new ApiRoute("auth", "/v1/auth/roles", Reading, Needs.State, Right.Auth, ListRolesAsync),
         new ApiRoute("auth", "/v1/auth/roles/{name}", Whole, Needs.State, Right.Auth, HandleRoleAsync),
         new ApiRoute("auth", "/v1/auth/tokens", "GET, HEAD, POST", Needs.State, Right.Auth, HandleTokensAsync),
@@ -78,6 +78,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
                 ?? Write(context, json => json.WriteString("name"u8, name));
         }
 
+        request = request with { Right = Right.Auth };
         if (HttpMethods.IsDelete(context.Request.Method))
         {
             return await RemoveAsync(context, request, rules => rules.FindUser(name), NoUser(name));

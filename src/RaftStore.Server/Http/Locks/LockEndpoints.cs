@@ -23,13 +23,21 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string name))
         {
             return ValueTask.FromResult<Problem?>(new Problem(ProblemType.InvalidKey,
-                $"A lock's name has 1 to {LockClaim.TextBytesMax} bytes of UTF-8, percent-encoded."));
+                $"A lock's name has 1 to {LockClaim.TextBytesMax} bytes of UTF-8, percent-encoded, and no zero byte."));
         }
 
         return HttpMethods.IsPost(context.Request.Method) ? AcquireAsync(context, request, name)
             : HttpMethods.IsDelete(context.Request.Method) ? ReleaseAsync(context, request, name)
             : GetAsync(context, request, name);
     }
+
+    /// <summary>A repeated request must find its claim again. Another account with the same idempotency key must not.</summary>
+    private static string DefaultOwner(in ServiceCall call) => call.Guard?.OnceKey switch
+    {
+        null => "",
+        var key when call.Caller.IsKnown => $"{key} (account {call.Caller.Account})",
+        var key => key,
+    };
 
     private static Problem? Take(JsonProperty property, ref AcquireLockCommand lockRequest, ref long waitMs)
     {
@@ -59,7 +67,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         }
 
         using BodyBuffer body = bodies.NewBuffer();
-        AcquireLockCommand wanted = new(name, Owner: request.Call.Guard?.OnceKey ?? "", DefaultTtlMs, Ticket: 0, Waits: false);
+        AcquireLockCommand wanted = new(name, DefaultOwner(request.Call), DefaultTtlMs, Ticket: 0, Waits: false);
         long waitMs = DefaultWaitMs;
         Problem? refused = await bodies.ReadJsonAsync(context, request.Route, body)
             ?? JsonBody.ReadObject(body.Bytes, depthMax: 2, property => Take(property, ref wanted, ref waitMs));

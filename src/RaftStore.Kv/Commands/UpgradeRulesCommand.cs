@@ -1,0 +1,63 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv;
+
+/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. The leader proposes it once every member supports that version.</summary>
+/// <param name="Version">Above <see cref="RulesVersion.V1"/>. A version that is not above the one in force changes nothing.</param>
+/// <remarks>
+/// <code>
+///  0  kind 20, format 1, flags 0, 0
+///  4  u32  how many numbers follow
+///  8  i64  the version
+/// </code>
+/// </remarks>
+public readonly record struct UpgradeRulesCommand(RulesVersion Version) : ICommand<UpgradeRulesCommand>, IKvCommand
+{
+    private const byte Kind = 20;
+
+    static byte ICommand<UpgradeRulesCommand>.Kind => Kind;
+
+    static bool ICommand<UpgradeRulesCommand>.IsRequest => false;
+
+    /// <inheritdoc/>
+    public bool HasValidKeys => true;
+
+    /// <inheritdoc/>
+    public int ValueBytes => 0;
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, (long)Version);
+
+    static bool ICommand<UpgradeRulesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+
+    static string? ICommand<UpgradeRulesCommand>.Read(ReadOnlySpan<byte> bytes, out UpgradeRulesCommand command)
+    {
+        command = default;
+        if (CommandLayout.CheckNumbers(bytes, 1) is { } error)
+        {
+            return error;
+        }
+
+        long version = CommandLayout.NumberAt(bytes, 0);
+        if (version is <= (long)RulesVersion.V1 or > (long)RulesVersion.Latest)
+        {
+            return FormattableString.Invariant($"rules version {version} is not known to this version");
+        }
+
+        command = new UpgradeRulesCommand((RulesVersion)version);
+        return null;
+    }
+
+    bool ICommand<UpgradeRulesCommand>.IsAllowed(AccountRights rights, KvState? state) => true;
+
+    KvResult ICommand<UpgradeRulesCommand>.Apply(AppliedEntry entry)
+    {
+        if (Version > entry.State.Rules)
+        {
+            entry.State.Rules = Version;
+        }
+
+        return entry.Unchanged(KvStatus.Done);
+    }
+}

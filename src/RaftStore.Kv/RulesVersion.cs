@@ -1,0 +1,17 @@
+namespace RaftStore.Kv;
+
+/// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="UpgradeRulesCommand"/> raises it.
+/// So every build replays an entry under the rules that first applied it.</summary>
+/// <remarks>A released version never changes. Whatever gives an entry another result, or a state another hash, needs a new one. <c>COMMANDS.md</c> lists the
+/// differences.</remarks>
+public enum RulesVersion
+{
+    /// <summary>The rules of an empty store, and of builds that knew no versions.</summary>
+    V1 = 1,
+
+    /// <summary>Permissions follow effects, idempotency keys belong to accounts, and every result fits into <see cref="KvResult.MaxBytes"/>.</summary>
+    V2 = 2,
+
+    /// <summary>The newest version that this build supports.</summary>
+    Latest = V2,
+}

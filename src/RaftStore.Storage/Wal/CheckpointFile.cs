@@ -1,0 +1,81 @@
+using System.Buffers.Binary;
+using RaftStore.Raft;
+
+namespace RaftStore.Storage;
+
+/// <summary>What a node computed when it applied its log. A replay must compute the same. The default value says nothing.</summary>
+/// <param name="Entry">A committed entry, the last one of its batch.</param>
+/// <param name="StateHash">The state hash after that entry.</param>
+public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
+
+/// <summary>Holds the newest <see cref="Checkpoint"/>. It is not synced: a power cut leaves an older one, which is still true.</summary>
+/// <remarks>
+/// The payload of a slot:
+/// <code>
+///  0  i64   index
+///  8  i64   term
+/// 16  u128  state hash
+/// </code>
+/// </remarks>
+public sealed class CheckpointFile : IDisposable
+{
+    private const string Name = "checkpoint";
+    private const uint Magic = 0x50435352; // "RSCP"
+
+    private readonly SlotFile _slots;
+
+    private CheckpointFile(SlotFile slots) => _slots = slots;
+
+    /// <summary>The file's path in a log's directory.</summary>
+    public static string PathIn(string directory) => DurableFiles.Combine(directory, Name);
+
+    /// <summary>Reads the checkpoint of a log, and changes nothing.</summary>
+    /// <returns>The default value if there is no file, as in logs of builds that wrote none.</returns>
+    /// <exception cref="DataDirectoryException">Both slots are damaged, or the file belongs to another cluster.</exception>
+    public static Checkpoint Read(IFileSystem files, string directory, ClusterId cluster)
+    {
+        if (!files.FileExists(PathIn(directory)))
+        {
+            return default;
+        }
+
+        Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];
+        SlotFile.Open(files, PathIn(directory), Magic, cluster, payload).Dispose();
+        EntryId entry = new(BinaryPrimitives.ReadInt64LittleEndian(payload), BinaryPrimitives.ReadInt64LittleEndian(payload[8..]));
+        return new Checkpoint(entry, BinaryPrimitives.ReadUInt128LittleEndian(payload[16..]));
+    }
+
+    /// <summary>Opens the file for writing, and repairs a rotten slot. A missing file is created.</summary>
+    internal static CheckpointFile Open(IFileSystem files, string directory, ClusterId cluster)
+    {
+        if (!files.FileExists(PathIn(directory)))
+        {
+            SlotFile.Create(files, directory, Name, Magic, cluster, new byte[SlotFile.PayloadBytes]);
+        }
+
+        Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];
+        SlotFile slots = SlotFile.Open(files, PathIn(directory), Magic, cluster, payload);
+        try
+        {
+            slots.WriteBothDurably(payload);
+            return new CheckpointFile(slots);
+        }
+        catch
+        {
+            slots.Dispose();
+            throw;
+        }
+    }
+
+    internal void Write(Checkpoint checkpoint)
+    {
+        Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];
+        BinaryPrimitives.WriteInt64LittleEndian(payload, checkpoint.Entry.Index);
+        BinaryPrimitives.WriteInt64LittleEndian(payload[8..], checkpoint.Entry.Term);
+        BinaryPrimitives.WriteUInt128LittleEndian(payload[16..], checkpoint.StateHash);
+        _slots.WriteAlternating(payload);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _slots.Dispose();
+}

@@ -1,0 +1,151 @@
+using CsCheck;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Kv.Tests.Support;
+
+namespace RaftStore.Kv.Tests.Properties;
+
+/// <summary>What holds for every log that can be decoded. A failure prints the shrunk log, and a seed for the variable <c>CsCheck_Seed</c>.
+/// <c>CsCheck_Time=600</c> runs each property for ten minutes.</summary>
+public sealed class ApplyProperties
+{
+    private static readonly CommandGenerators Commands = CommandGenerators.Small;
+
+    [Fact]
+    public void Generators_EveryKindOfCommand_IsCarriedOut()
+    {
+        SortedSet<byte> missing = [.. Enumerable.Range(0, 256).Select(kind => (byte)kind).Where(kind => CommandList.Find([kind]) is not null)];
+        foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(RulesVersion.Latest), Gen.Const(false)).Array[1000].Single())
+        {
+            KvStore store = new();
+            missing.ExceptWith([.. log.Where(step => step.ApplyTo(store).Status == KvStatus.Done).SelectMany(step => KindsIn(step.Command))]);
+        }
+
+        Assert.True(missing.Count == 0, $"Add the commands of kind {string.Join(", ", missing)} to {nameof(CommandGenerators)}.");
+    }
+
+    [Fact]
+    public void Apply_AnyLog_GivesTheSameOnANodeThatRestarts()
+        => Step.Logs(Commands.Any, Gen.Enum<RulesVersion>(), Gen.Bool).Sample(AssertSameOnTwoNodes, iter: 6000, threads: 1, print: Step.Print);
+
+    [Fact]
+    public void Apply_AnyTransactionOnTheLargestValues_GivesAResultThatCanBeSent()
+    {
+        // Values of the largest size are slow to write. So they lie between the keys that the transactions use, and are only put back when they are gone.
+        string[] keys = ["a", "b", "b+", "b++", "c", "d"];
+        byte[][] puts = [.. keys.Select(key => PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? KvCommand.ValueBytesMax : 0]))];
+        KvLimits limits = new() { ValueBytesMax = KvCommand.ValueBytesMax, HistoryAgeMs = 0, HistoryRevisionsMin = 0 };
+        CommandGenerators commands = new(Gen.OneOf("a", "b", "c", "d").Select(Bytes.Of), Gen.Const(Array.Empty<byte>()));
+        foreach (RulesVersion rules in Enum.GetValues<RulesVersion>().Distinct())
+        {
+            KvStore store = Bytes.Store(limits);
+            Step.UpgradeTo(rules).ApplyTo(store);
+            commands.Batch.Sample(
+                transaction =>
+                {
+                    foreach (byte[] put in puts.Where((_, i) => !store.Current.TryGet(Bytes.Of(keys[i]), store.Current.Revision, out KvItem _)))
+                    {
+                        new Step(put).ApplyTo(store);
+                    }
+
+                    KvResult result = new Step(OnceCommand.Encode("key", transaction).ToArray(), OnceCommand.RememberedMs).ApplyTo(store);
+                    Assert.True(rules == RulesVersion.V1 || result.EncodedBytes <= KvResult.MaxBytes, $"the result has {result.EncodedBytes} bytes");
+                },
+                iter: 2000, threads: 1, print: Convert.ToHexString);
+        }
+    }
+
+    [Fact]
+    public void Apply_AnyRequest_ChangesAndRevealsOnlyPermittedKeys()
+    {
+        Gen<byte[]> commands = Gen.OneOf(Commands.Any, CommandGenerators.Guarded(Commands.Coordination));
+        Step.Logs(commands, Gen.Const(RulesVersion.Latest), Gen.Const(true)).Sample(
+            log =>
+            {
+                KvStore store = new();
+                foreach (Step step in log)
+                {
+                    KvView before = store.Current;
+                    KvResult result = step.ApplyTo(store);
+                    if (CommandList.Find(step.Command) is { IsRequest: true })
+                    {
+                        AssertPermitted(before.Table<AuthView>().RightsOf(SenderOf(step.Command)), before, store.Current, result);
+                    }
+                }
+            },
+            iter: 10_000, threads: 1, print: Step.Print);
+    }
+
+    private static void AssertSameOnTwoNodes(Step[] log)
+    {
+        KvStore first = new();
+        KvStore second = new();
+        byte[] snapshot = SnapshotBytes.Write(second.Current);
+        foreach (Step step in log)
+        {
+            KvView before = first.Current;
+            KvResult result = step.ApplyTo(first);
+            Assert.True(Bytes.Of(result).SequenceEqual(Bytes.Of(step.ApplyTo(second, sliceVersions: 1))), "the results differ");
+            Assert.True(KvResult.TryRead(Bytes.Of(result), out _), "a follower cannot decode the result");
+            Assert.True(result.Status is KvStatus.Done or KvStatus.ComparisonFailed || first.Current.Revision == before.Revision, "a refusal has written");
+            if (step.After == NodeEvent.Snapshot)
+            {
+                snapshot = SnapshotBytes.Write(second.Current);
+            }
+            else if (step.After == NodeEvent.Restart)
+            {
+                second = SnapshotBytes.Load(snapshot);
+                Array.ForEach(log[(int)second.Current.AppliedIndex..(int)first.Current.AppliedIndex], replayed => replayed.ApplyTo(second));
+            }
+
+            Assert.Equal((first.Current.Hash, first.Current.UsedBytes), (second.Current.Hash, second.Current.UsedBytes));
+        }
+
+        snapshot = SnapshotBytes.Write(first.Current);
+        Assert.True(snapshot.SequenceEqual(SnapshotBytes.Write(SnapshotBytes.Load(snapshot).Current)), "loading changes the snapshot");
+    }
+
+    /// <summary>Judges by the two states alone, so it needs to know no command.</summary>
+    private static void AssertPermitted(AccountRights rights, KvView before, KvView after, KvResult result)
+    {
+        IEnumerable<KvItem> written = after.ItemsAt(after.Revision).Where(item => item.ModRevision > before.Revision);
+        IEnumerable<KvItem> deleted = before.ItemsAt(before.Revision).Where(item => !after.TryGet(item.Key.Span, after.Revision, out _));
+        Assert.All(written.Concat(deleted), item => Assert.True(rights.MayWrite(item.Key.Span), $"{Bytes.Text(item.Key)} was changed"));
+
+        // A lease decides when its keys and its lock end.
+        foreach (KvLease lease in before.Table<LeasesView>().All)
+        {
+            KvLease? now = after.Table<LeasesView>().Find(lease.Id);
+            bool isChanged = (now?.RenewedMs, now?.TtlMs) != (lease.RenewedMs, lease.TtlMs);
+            Assert.True(!isChanged || lease.Keys.All(key => rights.MayWrite(key)), $"lease {lease.Id} was changed");
+            if (before.Table<LocksView>().NameOf(lease.Id) is { } name && (isChanged || after.Table<LocksView>().NameOf(lease.Id) is null))
+            {
+                Assert.True(rights.MayWrite(Bytes.Of(name)), $"lock {name} was changed");
+            }
+        }
+
+        AssertReadable(rights, result);
+    }
+
+    private static void AssertReadable(AccountRights rights, KvResult result)
+    {
+        if (result.Previous is { } item)
+        {
+            // Those who may take a lock learn who holds it.
+            bool isHolder = result.Status is KvStatus.LockHeld or KvStatus.FenceFailed;
+            Assert.True(isHolder ? rights.MayWrite(item.Key.Span) : rights.MayRead(item.Key.Span), $"{Bytes.Text(item.Key)} was revealed");
+        }
+
+        Assert.All(result.Parts, part => AssertReadable(rights, part));
+    }
+
+    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out ActingCommand acting) ? acting.Account : 0;
+
+    private static byte[] KindsIn(ReadOnlySpan<byte> command) => command switch
+    {
+        [] => [],
+        _ when CommandLayout.TryRead(command, out ActingCommand acting) => [command[0], .. KindsIn(acting.Inner)],
+        _ when CommandLayout.TryRead(command, out OnceCommand once) => [command[0], .. KindsIn(once.Inner)],
+        _ => [command[0]],
+    };
+}

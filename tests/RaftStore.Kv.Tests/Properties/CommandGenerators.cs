@@ -1,0 +1,193 @@
+using System.Buffers.Binary;
+using CsCheck;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Kv.Tests.Support;
+
+namespace RaftStore.Kv.Tests.Properties;
+
+/// <summary>Generates encoded commands of every kind. Each field comes from a few ordinary values, so that commands meet, and from its extremes.</summary>
+/// <param name="key">The keys.</param>
+/// <param name="value">The values.</param>
+internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
+{
+    internal const long Root = 2;
+
+    private static readonly Gen<long> Extreme = Gen.OneOf(
+        long.MinValue, long.MinValue + 1, int.MinValue, -1L, 0L, int.MaxValue, uint.MaxValue, long.MaxValue - 1, long.MaxValue);
+
+    private static readonly Gen<long> Number = Gen.Frequency((3, Gen.Long[1, 6]), (1, Extreme));
+    private static readonly Gen<long> Positive = Gen.Frequency((3, Gen.Long[1, 4]), (1, Gen.OneOf(int.MaxValue, long.MaxValue - 1, long.MaxValue)));
+    private static readonly Gen<long> Optional = Gen.Frequency((8, Gen.Const(0L)), (1, Number));
+    private static readonly Gen<long> Ttl = Gen.OneOf(KvLease.TtlMsMin, OnceCommand.RememberedMs, KvLease.TtlMsMax);
+    private static readonly Gen<string> Lock = Gen.Frequency((6, "a"), (2, "b"), (1, new string('é', LockClaim.TextBytesMax / 2)));
+    private static readonly Gen<string> Name = Gen.OneOf("a", "b", AuthRole.Root, new string('z', AuthRecord.NameLengthMax));
+
+    /// <summary>Ids that clients choose, and those that the store chooses in the first entries.</summary>
+    private static readonly Gen<long> LeaseId = Gen.Frequency(
+        (4, Gen.Long[1, 2]), (3, Gen.Long[3, 6].Select(index => index * GrantLeaseCommand.IdsPerEntry)), (1, Extreme));
+
+    private static readonly Gen<KvCondition> NoCondition = Gen.Const(KvCondition.None);
+    private static readonly Gen<KvCondition> Condition = Gen.Frequency(
+        (6, NoCondition),
+        (1, Gen.OneOf(KvConditionKind.Exists, KvConditionKind.NotExists).Select(kind => new KvCondition(kind, 0))),
+        (1, Positive.Select(revision => new KvCondition(KvConditionKind.ModRevisionIs, revision))));
+
+    private static readonly Gen<PutLease> Lease = Gen.Frequency(
+        (5, Gen.Const(PutLease.None)), (1, Gen.Const(PutLease.Kept)), (1, Ttl.Select(PutLease.Lasting)), (5, LeaseId.Where(id => id != 0).Select(PutLease.Of)));
+
+    /// <summary>Short values, under the first, the last and the longest key among others.</summary>
+    internal static CommandGenerators Small { get; } = new(
+        Gen.Frequency(
+            (6, Bytes.Of("a")), (3, Bytes.Of("a\0")), (6, Bytes.Of("b")), (3, Bytes.Of("c")), (1, [0]),
+            (1, [.. Enumerable.Repeat(byte.MaxValue, KvCommand.KeyBytesMax)])),
+        Gen.Frequency((4, []), (4, Bytes.Of("x")), (4, Bytes.Of("y")), (1, new byte[OnceCommand.ResultBytesMax])));
+
+    /// <summary>Turns permissions on. Root has all; account 3 has the prefix a, 4 has b, 5 may only write, and 6 may only read.</summary>
+    internal static byte[] EnableAuth { get; } = Encode(new AuthChange(0, IsEnabled: true)
+    {
+        Puts =
+        [
+            new AuthAccount("root", IsToken: false, Root, "", 0, 0, [AuthRole.Root]),
+            .. UserWithRole(3, "a", KeyAccess.Read | KeyAccess.Write),
+            .. UserWithRole(4, "b", KeyAccess.Read | KeyAccess.Write),
+            .. UserWithRole(5, "", KeyAccess.Write),
+            .. UserWithRole(6, "", KeyAccess.Read),
+        ],
+    });
+
+    /// <summary>Any command that can be decoded. Some have an extreme number written over any of their bytes, which also reaches fields that are added
+    /// later.</summary>
+    internal Gen<byte[]> Any => Gen.Frequency((9, WellFormed), (1, Gen.Select(WellFormed, Gen.Int[2, 200], Extreme, Gen.OneOf(1, 4, 8), Overwrite)))
+        .Where(command => KvCommand.Check(command) is null);
+
+    /// <summary>Requests about leases, locks and their keys.</summary>
+    internal Gen<byte[]> Coordination => Gen.Frequency(
+        (4, Put(Condition)),
+        (2, Gen.Select(LeaseId, Ttl, Gen.Bool, (id, ttlMs, isSession) => Encode(new GrantLeaseCommand(id, ttlMs, isSession)))),
+        (1, Gen.Frequency((20, LeaseId.Array[1, 3]), (1, LeaseId.Array[RenewLeasesCommand.CountMax])).Select(ids => Encode(new RenewLeasesCommand(ids)))),
+        (1, LeaseId.Select(id => Encode(new RevokeLeaseCommand(id)))),
+        (3, Gen.Select(Lock, Gen.OneOf(Lock, Gen.Const("")), Ttl, Positive, Gen.Bool, Gen.Int[0, 5],
+            (name, owner, ttlMs, ticket, waits, exists) => Encode(new AcquireLockCommand(name, owner, ttlMs, ticket, waits, exists == 5)))),
+        (1, Gen.Select(LeaseId, Number, Gen.Bool, (lease, ticket, givesBack) => Encode(new LeaveLockCommand(lease, ticket, givesBack)))),
+        (1, Gen.Select(Lock, Positive, (name, token) => Encode(new ReleaseLockCommand(name, token)))));
+
+    /// <summary>Transactions that write, and then read a few times or as often as they may.</summary>
+    internal Gen<byte[]> Batch => Gen.Select(
+        Gen.Frequency((2, Put(NoCondition)), (12, Delete(NoCondition)), (1, DeleteRange)).Array[0, 6],
+        Repeat(Read, Gen.OneOf(1, 2, KvTransaction.OperationsMax - 6)),
+        (writes, reads) => EncodeTransaction([], [writes, reads], [])).Where(command => KvCommand.Check(command) is null);
+
+    private Gen<byte[]> WellFormed => Gen.Frequency(
+        (30, Guarded(Gen.Frequency((8, Coordination), (1, Delete(Condition)), (1, DeleteRange), (3, Transaction(depth: 2)), (1, Administration)))),
+        (1, Read),
+        (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.WorkMax), (term, work) => Encode(new ExpireLeasesCommand(term, work)))),
+        (1, Gen.Const(Encode(new UpgradeRulesCommand(RulesVersion.Latest)))));
+
+    private Gen<KeyRange> Range => Gen.OneOf(
+        Gen.Const(KeyRange.From(default)),
+        key.Select(start => KeyRange.From(start)),
+        key.Select(prefix => KeyRange.Prefix(prefix)),
+        Gen.Select(key, key, (start, end) => KeyRange.Between(start, end)));
+
+    private Gen<byte[]> DeleteRange => Gen.Select(Range, Gen.Bool, DeleteRangeCommand.Encode);
+
+    private Gen<byte[]> Read => Gen.Select(
+        Range, Gen.OneOf(0, 1, 2, int.MaxValue), Gen.OneOf(Gen.Const(ItemOrder.Key), Gen.Enum<ItemOrder>()), Gen.Int[0, 9], Optional.Array[5],
+        (range, limit, order, form, revisions) => ReadRangeCommand.Encode(new RangeQuery(range)
+        {
+            Limit = limit,
+            Order = order,
+            IsDescending = form is 6 or 7,
+            KeysOnly = form == 8,
+            CountOnly = form == 9,
+            Revision = Math.Max(0, revisions[0]),
+            Created = new RevisionLimits(revisions[1], revisions[2]),
+            Modified = new RevisionLimits(revisions[3], revisions[4]),
+        }));
+
+    private Gen<KvCompare> Compare => Gen.Select(Range, Gen.Bool, Gen.Enum<KvCompareTarget>(), Gen.Enum<KvCompareOperator>(), Number, value,
+        (range, isRange, target, how, number, operand) => new KvCompare(
+            range.Start, isRange || range.Start.IsEmpty ? range : null, target, how, number, target == KvCompareTarget.Value ? operand : []));
+
+    private Gen<AuthRecord> Record => Gen.OneOf(
+        Gen.Select(Name, Gen.Select(Range, Gen.Int[1, 3], (keys, access) => new KeyPermission(keys, (KeyAccess)access)).Array[0, 3], Gen.Enum<AdminRights>(),
+            AuthRecord (name, permissions, admin) => new AuthRole(name, permissions, admin)),
+        Gen.Select(Name, Gen.Bool, Positive.Array[3], Name, Name.Array[0, 2],
+            AuthRecord (name, isToken, numbers, secret, roles) => new AuthAccount(name, isToken, numbers[0], secret, numbers[1], numbers[2], roles)));
+
+    private Gen<byte[]> Administration => Gen.OneOf(
+        Positive.Select(CompactCommand.Encode),
+        Gen.Select(Gen.OneOf([.. KvSetting.All]), Gen.Int[0, 2],
+            (setting, end) => SettingsCommand.Encode([new KvSettingChange(setting, end == 2 ? setting.Most : setting.Least + end)])),
+        Gen.Select(Gen.Long[0, 2], Gen.Bool, Record.Array[0, 4], Record.Array[0, 1],
+            (revision, isEnabled, puts, removals) => Encode(new AuthChange(revision, isEnabled) { Puts = puts, Removals = removals })),
+        Gen.Select(Gen.OneOf(UInt128.Zero, UInt128.MaxValue), Positive.Array[4],
+            (hash, numbers) => Encode(new LoginCommand(new Login(hash, numbers[0], numbers[1], numbers[2]), numbers[3]))));
+
+    internal static byte[] Encode<TCommand>(TCommand command)
+        where TCommand : IKvCommand, allows ref struct => command.Encode().ToArray();
+
+    /// <summary>Wraps some requests in a fence, an idempotency key and an account.</summary>
+    internal static Gen<byte[]> Guarded(Gen<byte[]> request)
+    {
+        Gen<string> keys = Gen.Frequency((1, Name), (3, Gen.Select(LeaseId, Positive, (session, sequence) => new SessionKey(session, sequence).ToString())));
+        Gen<long> accounts = Gen.Frequency((5, Gen.Const(Root)), (4, Gen.Const(3L)), (4, Gen.Long[1, 7]), (1, Positive));
+        Gen<byte[]> fenced = Gen.Frequency(
+            (12, request), (1, Gen.Select(request, Lock, Positive, (inner, name, token) => FencedCommand.Encode(name, token, inner).ToArray())));
+        Gen<byte[]> once = Gen.Frequency((3, fenced), (1, Gen.Select(fenced, keys, Gen.Bool,
+            (inner, key, acknowledges) => OnceCommand.Encode(key, inner, acknowledges ? (SessionKey.Parse(key)?.Sequence ?? 1) - 1 : 0).ToArray())));
+        return Gen.Frequency((1, once), (6, Gen.Select(once, accounts, (inner, account) => ActingCommand.Encode(account, inner).ToArray())));
+    }
+
+    /// <summary>Transactions that nest up to this depth. An operation may be repeated, up to the limits.</summary>
+    private Gen<byte[]> Transaction(int depth)
+    {
+        Gen<byte[][]> run = Gen.Frequency(
+            (2, Put(NoCondition).Array[1]),
+            (2, Gen.OneOf(Delete(NoCondition), DeleteRange).Array[1]),
+            (3, Repeat(Read, Gen.Frequency((4, 1), (2, 2), (1, KvTransaction.OperationsMax - 8)))),
+            (1, depth == 0 ? Read.Array[1] : Repeat(Transaction(depth - 1), Gen.OneOf(1, 3))));
+        return Gen.Select(Gen.OneOf(Compare.Array[0], Compare.Array[0, 2]), run.Array[0, 3], run.Array[0, 1], EncodeTransaction)
+            .Where(command => KvCommand.Check(command) is null);
+    }
+
+    private Gen<byte[]> Put(Gen<KvCondition> conditions) => Gen.Select(key, value, conditions, Gen.Bool, Lease, Gen.Int[0, 9],
+        (name, content, condition, wantsPrevious, lease, keeps)
+            => Encode(new PutCommand(name, content, condition, wantsPrevious, lease) { KeepsValue = keeps == 9 }));
+
+    private Gen<byte[]> Delete(Gen<KvCondition> conditions)
+        => Gen.Select(key, conditions, Gen.Bool, (name, condition, wantsPrevious) => DeleteCommand.Encode(name, condition, wantsPrevious));
+
+    private static Gen<byte[][]> Repeat(Gen<byte[]> operation, Gen<int> counts)
+        => Gen.Select(operation, counts, (command, count) => Enumerable.Repeat(command, count).ToArray());
+
+    private static AuthRecord[] UserWithRole(long number, string prefix, KeyAccess access) =>
+    [
+        new AuthRole($"role{number}", [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)], AdminRights.None),
+        new AuthAccount($"user{number}", IsToken: false, number, "", 0, 0, [$"role{number}"]),
+    ];
+
+    private static byte[] EncodeTransaction(KvCompare[] compares, byte[][][] success, byte[][][] failure)
+    {
+        List<byte> command = [.. Encode(new KvTransaction(compares, new KvOperations(), new KvOperations()))];
+        foreach (byte[] operation in success.Concat(failure).SelectMany(run => run))
+        {
+            command.AddRange(BitConverter.GetBytes(operation.Length));
+            command.AddRange(operation);
+        }
+
+        byte[] bytes = [.. command];
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), success.Sum(run => run.Length));
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(12), failure.Sum(run => run.Length));
+        return bytes;
+    }
+
+    private static byte[] Overwrite(byte[] command, int offset, long number, int width)
+    {
+        byte[] changed = [.. command];
+        Span<byte> target = changed.AsSpan(offset % changed.Length);
+        BitConverter.GetBytes(number).AsSpan(0, Math.Min(width, target.Length)).CopyTo(target);
+        return changed;
+    }
+}

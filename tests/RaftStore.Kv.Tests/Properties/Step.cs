@@ -1,0 +1,51 @@
+using CsCheck;
+
+namespace RaftStore.Kv.Tests.Properties;
+
+/// <summary>An entry of a generated log.</summary>
+/// <param name="Command">Its command; empty for a no-op.</param>
+/// <param name="ElapsedMs">Cluster time since the entry before.</param>
+/// <param name="After">What a second node does after it.</param>
+internal sealed record Step(byte[] Command, long ElapsedMs = 0, NodeEvent After = NodeEvent.None)
+{
+    /// <summary>Logs of these commands, after two entries that choose the rules and whether permissions are checked.</summary>
+    internal static Gen<Step[]> Logs(Gen<byte[]> commands, Gen<RulesVersion> rules, Gen<bool> checksPermissions) => Gen.Select(
+        rules,
+        checksPermissions,
+        Gen.Select(
+            commands,
+            Gen.Frequency((20, 0L), (5, 1), (5, KvLease.TtlMsMin), (3, OnceCommand.RememberedMs), (1, KvLease.TtlMsMax)),
+            Gen.Frequency((8, NodeEvent.None), (1, NodeEvent.Snapshot), (1, NodeEvent.Restart)),
+            (command, elapsedMs, after) => new Step(command, elapsedMs, after)).Array[1, 60],
+        Step[] (version, isEnabled, steps) => [UpgradeTo(version), new Step(isEnabled ? CommandGenerators.EnableAuth : []), .. steps]);
+
+    internal static Step UpgradeTo(RulesVersion rules) => new(rules == RulesVersion.V1 ? [] : CommandGenerators.Encode(new UpgradeRulesCommand(rules)));
+
+    internal static string Print(Step[] log) => string.Concat(log.Select(step
+        => $"\n+{step.ElapsedMs} ms, {step.Command.Length} bytes {Convert.ToHexString([.. step.Command.Take(120)])}, then {step.After}"));
+
+    /// <summary>Applies and publishes it as the store's next entry.</summary>
+    /// <param name="sliceVersions">How many versions to change between two pauses.</param>
+    internal KvResult ApplyTo(KvStore store, int sliceVersions = int.MaxValue)
+    {
+        store.Begin(store.Current.AppliedIndex + 1, store.Current.ClusterTimeMs + ElapsedMs, Command);
+        KvResult result;
+        while (!store.GoOn(sliceVersions, out result))
+        {
+        }
+
+        store.Publish();
+        return result;
+    }
+}
+
+internal enum NodeEvent
+{
+    None,
+
+    /// <summary>It writes a snapshot.</summary>
+    Snapshot,
+
+    /// <summary>It loads its last snapshot, and replays the entries since.</summary>
+    Restart,
+}
