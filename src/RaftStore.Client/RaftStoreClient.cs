@@ -256,16 +256,19 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revision);
-        var call = new Call
-        {
-            Method = HttpMethod.Post,
-            Target = "/v1/compact",
-            IsWrite = true,
-            PrefersLeader = true,
-            Body = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{revision}}}")),
-            ContentType = "application/json",
-        };
-        return Success(await _runner.RunAsync(call, cancellationToken)).Read(WireJson.Default.CompactAnswer).Revision;
+        return await CompactAsync("/v1/compact", "revision", revision, cancellationToken);
+    }
+
+    /// <summary>Raises the revision above all that another store can have given out, and drops all history. Call it before that store's data and clients
+    /// move here: its revisions then count as compacted.</summary>
+    /// <param name="aboveRevision">The last revision that is known of the other store; 0 if none is.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The store's new revision.</returns>
+    /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^52. Status 503: a member has not been upgraded.</exception>
+    public async Task<long> BumpRevisionAsync(long aboveRevision, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(aboveRevision);
+        return await CompactAsync("/v1/revision/bump", "above", aboveRevision, cancellationToken);
     }
 
     /// <summary>Asks one node, and no other, for its own state.</summary>
@@ -374,4 +377,18 @@ public sealed class RaftStoreClient : IDisposable
 
     private IAsyncEnumerable<WatchUpdate> WatchAsync(RequestTarget target, WatchOptions? options, CancellationToken cancellationToken) =>
         _runner.WatchAsync(target.Add("progress", WatchRun.ProgressInterval).ToString(), options?.FromRevision, cancellationToken);
+
+    private async Task<long> CompactAsync(string target, string field, long revision, CancellationToken cancellationToken)
+    {
+        var call = new Call
+        {
+            Method = HttpMethod.Post,
+            Target = target,
+            IsWrite = true,
+            PrefersLeader = true,
+            Body = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{{\"{field}\":{revision}}}")),
+            ContentType = "application/json",
+        };
+        return Success(await _runner.RunAsync(call, cancellationToken)).Read(WireJson.Default.CompactAnswer).Revision;
+    }
 }

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 
@@ -15,6 +16,7 @@ public sealed class KvStore
     private readonly KvState _state;
     private StateHash[] _recorded = [];
     private KvView _current;
+    private ChangeObserver? _observer;
 
     private readonly AppliedEntry _entry;
 
@@ -85,7 +87,7 @@ public sealed class KvStore
         KvInvariant.Check(!_entry.IsOpen, "an entry began before the previous one had ended");
         if (!command.IsEmpty && KvCommand.Check(command) is { } error)
         {
-            throw new UnknownCommandException(FormattableString.Invariant($"Entry {index} cannot be applied: {error}."));
+            throw new UnknownCommandException(error);
         }
 
         _entry.Begin(index, clusterTimeMs);
@@ -119,21 +121,31 @@ public sealed class KvStore
         return true;
     }
 
-    /// <summary>Raises index and revision and changes nothing else, for a new cluster that starts from this state. Later writes of the old cluster then cannot
-    /// be mistaken for those of the new one. Published at once.</summary>
-    /// <param name="by">At least 0.</param>
-    public void Raise(long by)
+    /// <summary>Raises index and revision and compacts all history, for a new cluster that starts from this state. Published at once.</summary>
+    /// <param name="index">The new applied index, from which the ids of leases are made; a lower one changes nothing.</param>
+    /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; a lower one changes nothing.</param>
+    public void Fork(long index, long revision)
     {
-        ArgumentOutOfRangeException.ThrowIfNegative(by);
-        _state.Raise(by);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(Math.Max(index, revision), BumpRevisionCommand.MaxRevision, nameof(revision));
+        _state.BumpIndex(index);
+        _state.BumpRevision(revision);
         _recorded = [];
-        Publish();
+        Volatile.Write(ref _current, View());
     }
+
+    /// <summary>Reports all later changes. Call it only when everything applied is published.</summary>
+    public void Observe(ChangeObserver observer) => (_observer, _state.Changes) = (observer, []);
 
     /// <summary>Makes everything applied since the last call visible to readers. Call it only between two entries.</summary>
     public void Publish()
     {
         KvInvariant.Check(!_entry.IsOpen, "an entry was published before it was fully applied");
+        if (_observer is not null && _state.Revision != _current.Revision)
+        {
+            _observer(_current.Revision, CollectionsMarshal.AsSpan(_state.Changes), _state.Revision);
+            _state.Changes!.Clear();
+        }
+
         if (_state.AppliedIndex != _current.AppliedIndex)
         {
             Volatile.Write(ref _current, View());

@@ -41,6 +41,7 @@ public sealed class Replica
             Deadlines = new DeadlineWheel(start.Initial.NowMs),
             Ids = new UniqueIds(options.Raft, start.Initial),
             Tallies = _tallies,
+            Changes = Changes,
             NowMs = start.Initial.NowMs,
         };
         _pass = new PumpPass(context, new PumpParts(context, start, (SnapshotWorker, BacklogWorker), latest, _writePool));
@@ -54,6 +55,9 @@ public sealed class Replica
 
     /// <summary>The applied state; null while a snapshot is being loaded (<see cref="NodeStatus.Loading"/>).</summary>
     public KvView? View => _pass.Store?.Current;
+
+    /// <summary>The changes of keys as they are applied, for watches.</summary>
+    public ChangeFeed Changes { get; } = new();
 
     /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the pump.</summary>
     public SnapshotWorker SnapshotWorker { get; }
@@ -74,7 +78,7 @@ public sealed class Replica
     /// <summary>Unfinished requests from callers here and on other nodes.</summary>
     internal int Waiters => _inputs.Waiters;
 
-    /// <summary>Proposes a command through the leader, wherever it is. Completes when the node that proposed the command has applied it, or at
+    /// <summary>Proposes a command through the leader, wherever it is. Completes when this node has applied it, or at
     /// <paramref name="deadlineMs"/>. The command must not change until then.</summary>
     /// <param name="command">A command encoded by <see cref="KvCommand"/>.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>

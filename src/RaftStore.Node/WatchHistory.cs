@@ -52,7 +52,6 @@ public static class WatchHistory
         return view.Revision;
     }
 
-    /// <summary>Completes a change with the details that the watch asks for.</summary>
-    public static WatchedChange Describe(KvView view, WatchQuery query, KvItem change)
+    private static WatchedChange Describe(KvView view, WatchQuery query, KvItem change)
         => new(change, query.WantsPrevious && view.TryGetReplaced(change, out KvItem previous) ? previous : null);
 }

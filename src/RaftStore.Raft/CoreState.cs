@@ -157,8 +157,12 @@ internal sealed class CoreState
         }
     }
 
-    /// <summary>True if <paramref name="id"/> is a member in any configuration that this node knows, in force or not.</summary>
-    public bool Knows(NodeId id) => _configurations.Knows(id);
+    /// <summary>True if <paramref name="id"/> is a member in any configuration that this node knows, in force or not, unless it <see cref="IsRemoved"/>.
+    /// </summary>
+    public bool Knows(NodeId id) => _configurations.Knows(id) && !IsRemoved(id);
+
+    /// <summary>True if the entry that removed that member is committed. A majority has that entry, so the member can win no further election.</summary>
+    public bool IsRemoved(NodeId id) => ConfigurationAt(CommitIndex).WasRemoved(id);
 
     /// <summary>The configuration after that entry, which must not be below the applied one.</summary>
     public Configuration ConfigurationAt(long index) => _configurations.At(index);

@@ -24,11 +24,14 @@ internal sealed class Hearing(CoreState state)
     private long _spoken = state.Term;
 
     /// <summary>True if that kind of message is useful from that sender. A removed node cannot disturb the others by campaigning, and an answer is
-    /// useful only from a node that was asked. A leader is always heard: it may be about to leave, or may be new here.</summary>
+    /// useful only from a node that was asked. A leader is heard until its removal is committed: it may be about to leave, or may be new here.</summary>
     public bool MayHear(Message message, Role role) => message switch
     {
-        AppendEntries or Heartbeat or InstallSnapshot or TimeoutNow => true,
         PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From),
+
+        // A removed member still transfers its leadership, and acknowledges the entry that removed it. It never raises a term.
+        _ when state.IsRemoved(message.From) => message.Term == state.Term && (message is TimeoutNow || role.AwaitsAnswersOf(message.From)),
+        AppendEntries or Heartbeat or InstallSnapshot or TimeoutNow => true,
         _ => state.Configuration.IsMember(message.From) || role.AwaitsAnswersOf(message.From),
     };
 

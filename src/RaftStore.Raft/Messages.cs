@@ -44,13 +44,18 @@ public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bo
 /// <summary>Keeps the leader in office, spreads its commit index and confirms reads (thesis §6.4).</summary>
 /// <param name="LeaderCommit">min(commit index, the receiver's known match index): a heartbeat itself verifies nothing. If the receiver's log ends
 /// before this, it has lost entries that it acknowledged, and it stops.</param>
-/// <param name="ReadRound">The confirmation round; 0 for none.</param>
+/// <param name="ReadRound">The confirmation round; 0 for none, and then the heartbeat gets no response.</param>
 /// <param name="EchoedStampMs">The receiver's own monotonic time, from its last heartbeat response, or -1.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
 /// <param name="CommitAtEcho">The leader's full commit index. The receiver commits as much of it as its log is known to match. It also bounds how stale
 /// the receiver is: once it has applied this, its state is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/> old.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
-    : Message(From, To, Term);
+    : Message(From, To, Term)
+{
+    /// <summary>A heartbeat that only announces the leader's commit index.</summary>
+    public static Heartbeat OfCommit(NodeId from, NodeId to, long term, long commitIndex)
+        => new(from, to, term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, commitIndex);
+}
 
 /// <summary>The answer to <see cref="Heartbeat"/>.</summary>
 /// <param name="ReadRound">The round of the heartbeat it answers.</param>

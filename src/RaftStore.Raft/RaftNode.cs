@@ -141,6 +141,15 @@ public sealed partial class RaftNode
     /// reports success or failure.</summary>
     public void ReadIndex(ReadId id) => _role.ReadIndex(id);
 
+    /// <summary>Takes a commit index that arrived with a message of the caller's own protocol. It counts if it comes from the leader of this term.</summary>
+    public void LearnCommit(Message carrier, long commitIndex)
+    {
+        if (_role is Follower follower && (carrier.From, carrier.Term) == (follower.LeaderId, Term))
+        {
+            follower.LearnCommit(commitIndex);
+        }
+    }
+
     /// <summary>The work to do now. Call it after every run of inputs, until it is empty.</summary>
     public Ready TakeReady()
     {

@@ -24,8 +24,8 @@ public sealed partial class RaftNode
     /// <summary>The members in force: those of the last configuration in the log, which may be uncommitted.</summary>
     public Configuration Configuration => _state.Configuration;
 
-    /// <summary>True if that node is a member in a configuration that this node knows, or has left and may not know it yet.</summary>
-    public bool Knows(NodeId node) => _state.Knows(node) || _role.AwaitsAnswersOf(node);
+    /// <summary>True if that node is a member in a configuration that this node knows, and its removal is not committed.</summary>
+    public bool Knows(NodeId node) => _state.Knows(node);
 
     /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
     public long ConfigurationIndex => _state.ConfigurationIndex;

@@ -23,4 +23,7 @@ internal static class ExitCode
 
     /// <summary>A check found an error.</summary>
     public const int CheckFailed = 6;
+
+    /// <summary>The caller is not logged in, or not permitted. Nothing was changed.</summary>
+    public const int Denied = 7;
 }

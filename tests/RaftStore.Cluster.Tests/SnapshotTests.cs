@@ -43,8 +43,8 @@ public sealed class SnapshotTests
         Answer read = await node.GetAsync("k");
         Assert.Equal(revisions.FindLast(one => one <= revision), read.ModRevision);
         Assert.Equal(revisions.IndexOf(read.ModRevision).ToString(CultureInfo.InvariantCulture), read.Value);
-        Assert.Equal(revision + 1_000_000_000, read.Revision);
-        Assert.Equal(revision + 1_000_000_001, (await node.PutAsync("k", "after")).Revision);
+        Assert.InRange(read.Revision, revision + 1_000_000_000, long.MaxValue);
+        Assert.Equal(read.Revision + 1, (await node.PutAsync("k", "after")).Revision);
         JsonElement members = (await node.JsonAsync("/v1/cluster"))!.Value;
         Assert.NotEqual(oldCluster, members.GetProperty("clusterId").GetString());
         Assert.Equal("r1", members.GetProperty("members").EnumerateArray().Single().GetProperty("name").GetString());

@@ -38,7 +38,7 @@ public sealed class KvStoreDeterminismTests
             Assert.Equal(expected.Hash, actual.Hash);
             Assert.Equal(expected.RecordedHashes, actual.RecordedHashes);
             UnknownCommandException unknown = Assert.Throws<UnknownCommandException>(() => new KvStore().Apply(1, 0, [255, 1, 0, 0]));
-            Assert.Equal("Entry 1 cannot be applied: command kind 255 is not known to this version.", unknown.Message);
+            Assert.Equal("command kind 255 is not known to this version", unknown.Message);
         }
         finally
         {

@@ -214,16 +214,17 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_ManyWithLittleSpace_KeepsTheReserve()
     {
-        TestCluster cluster = new(1, segmentBytes: 256 << 10);
+        // As in production, the reserve covers the rest of a segment that a batch does not fit into.
+        TestCluster cluster = new(1, options => new NodeOptions { Cluster = options.Cluster, Raft = options.Raft, LogReserveBytes = 384 << 10 });
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = node.Disk.UsedBytes;
 
         // Far more than fits, all in one pass. What fits is written, and the log's thread never runs out of space.
-        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 300).Select(i => cluster.Write(node, $"k{i}", new string('x', 4000)))];
+        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 900).Select(i => cluster.Write(node, $"k{i}", new string('x', 4000)))];
         cluster.Run(6000);
 
         List<WriteOutcome> outcomes = [.. writes.Select(TestCluster.Result)];
-        Assert.InRange(outcomes.Count(outcome => outcome.Certainty == WriteCertainty.Applied), 50, 150);
+        Assert.InRange(outcomes.Count(outcome => outcome.Certainty == WriteCertainty.Applied), 300, 450);
         Assert.All(outcomes.Where(outcome => outcome.Certainty != WriteCertainty.Applied),
             outcome => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(outcome)));
         Assert.True(node.Log.ReservedBytes >= 64 << 10, $"{node.Log.ReservedBytes} bytes are left");

@@ -142,7 +142,7 @@ public sealed class NodeRuntimeTests
         machine.Start();
 
         Assert.True(machine.HasFailed.Wait(Limit));
-        Assert.IsType<Kv.UnknownCommandException>(Assert.Single(machine.Failures));
+        Assert.IsType<Kv.UnknownCommandException>(Assert.IsType<ApplyException>(Assert.Single(machine.Failures)).InnerException);
     }
 
     [Fact]

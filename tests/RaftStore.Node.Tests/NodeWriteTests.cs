@@ -304,7 +304,6 @@ public sealed class NodeWriteTests
         cluster.Filter = null;
         leader.Kill();
         leader.Start();
-        cluster.RunUntil(() => leader.Status.Role != RaftRole.Leader && cluster.Nodes.Any(node => node.Status.Role == RaftRole.Leader), "another leader");
         for (int round = 0; cluster.RunUntilLeader() != leader && round < 50; round++)
         {
             TestNode other = cluster.Leader;

@@ -30,6 +30,24 @@ public sealed class HearingTests
         }
     }
 
+    // Defect: a removed member could depose the leader for as long as its connections stayed open.
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public void RemovedMember_HigherTerm_ChangesNothing(string kind)
+    {
+        Driver node = new Driver().Elected();
+        node.KeepUp(200, 2, 3);
+        Assert.Equal(MembershipStatus.Appended, node.Change(new RemoveMember(Node(3), Force: true)).Status);
+        for (int step = 0; step < 2; step++)
+        {
+            node.Sync();
+            node.Acknowledge(2, node.Raft.LastEntry.Index);
+        }
+
+        Assert.False(node.Raft.Knows(Node(3)));
+        ExpectUnchanged(node, MessageOf(kind, Node(3), node.Raft.Term + 1, 0));
+    }
+
     [Theory]
     [MemberData(nameof(Kinds))]
     public void Member_ImpossibleTerm_ChangesNothing(string kind)

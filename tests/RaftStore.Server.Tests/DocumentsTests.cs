@@ -47,13 +47,15 @@ public sealed class DocumentsTests(OneNode node)
     {
         string[] rows = [.. node.Server.Service<HttpApi>().Routes.Where(route => route.Name is not ("grpc" or "etcd")).Select(route =>
             $"| `{route.Path.Replace("**", "", StringComparison.Ordinal)}` | {route.Methods} | {NeedOf(route.Needs)} | "
-                + $"{(route.Right == Right.None ? "" : route.Right.ToString().ToLowerInvariant())} |")];
+                + $"{(route.Right == Right.None ? "" : NameOf(route.Right))} |")];
 
         string[] lines = Lines();
         int first = Array.IndexOf(lines, rows[0]);
         Assert.True(first > 0, rows[0]);
         Assert.Equal(rows, lines[first..].TakeWhile(line => line.Length > 0));
     }
+
+    private static string NameOf(Right right) => right.ToString().Replace(", OrSelf", ", or the own password", StringComparison.Ordinal).ToLowerInvariant();
 
     private static string NeedOf(Needs needs) => needs switch
     {

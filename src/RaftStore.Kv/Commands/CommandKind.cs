@@ -8,6 +8,9 @@ internal abstract class CommandKind
     /// <summary>The first byte of its commands.</summary>
     internal abstract byte Number { get; }
 
+    /// <summary>Its name for operators, such as <c>Put</c>.</summary>
+    internal abstract string Name { get; }
+
     /// <inheritdoc cref="ICommand{TSelf}.MayGrow"/>
     internal abstract bool MayGrow(ReadOnlySpan<byte> bytes);
 
@@ -40,6 +43,8 @@ internal sealed class CommandKind<TCommand> : CommandKind
     where TCommand : struct, ICommand<TCommand>, allows ref struct
 {
     internal override byte Number => TCommand.Kind;
+
+    internal override string Name => typeof(TCommand).Name[..^"Command".Length];
 
     internal override bool MayGrow(ReadOnlySpan<byte> bytes) => TCommand.MayGrow(bytes);
 

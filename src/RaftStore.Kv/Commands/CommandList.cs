@@ -27,6 +27,7 @@ internal static class CommandList
         new CommandKind<LoginCommand>(),
         new CommandKind<ActingCommand>(),
         new CommandKind<UpgradeRulesCommand>(),
+        new CommandKind<BumpRevisionCommand>(),
     ]);
 
     /// <summary>Returns what is wrong with a command, or null.</summary>

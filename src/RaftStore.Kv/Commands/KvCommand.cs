@@ -36,6 +36,26 @@ public static class KvCommand
     /// meet.</summary>
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountRights rights) => CommandList.Find(command)!.IsAllowed(command, rights, state: null);
 
+    /// <summary>One line for operators, such as <c>Put jobs/7</c>: the command's kind and its first keys, percent-encoded. Never a value.</summary>
+    public static string Describe(ReadOnlySpan<byte> command)
+    {
+        if (Check(command) is { } error)
+        {
+            return command.IsEmpty ? "NoOp" : $"Unknown: {error}";
+        }
+
+        command = CommandLayout.TryRead(command, out ActingCommand acting) ? acting.Inner : command;
+        command = CommandLayout.TryRead(command, out OnceCommand once) ? once.Inner : command;
+        command = CommandLayout.TryRead(command, out FencedCommand fenced) ? fenced.Inner : command;
+        List<KeyRange> ranges = [];
+        IsAllowed(command, AccountRights.Everything.Telling((range, _) => ranges.Add(range)));
+        string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
+        return string.Join(' ', [CommandList.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]);
+
+        static string Printable(ReadOnlySpan<byte> key) => string.Concat(key[..Math.Min(key.Length, 60)].ToArray()
+            .Select(part => part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"));
+    }
+
     /// <summary>True if the command can make the store larger.</summary>
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayGrow(command) == true;
 

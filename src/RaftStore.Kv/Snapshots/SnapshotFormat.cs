@@ -141,7 +141,7 @@ internal static class SnapshotFormat
             && summary.CompactedRevision >= summary.DroppedRevision
             && summary.Revision >= summary.CompactedRevision
             && summary.Revision >= 1
-            && summary.AppliedIndex >= summary.Revision - 1
+            && summary.AppliedIndex >= Math.Max(0, summary.Revision - BumpRevisionCommand.MaxRevision)
             && summary is { ClusterTimeMs: >= 0, EntryCount: >= 0, StoredBytes: >= 0 };
         if (!sane)
         {

@@ -38,7 +38,7 @@ internal sealed class KvState
     private VersionSum _versionSum;
 
     // The events of the current entry, if it may write its keys in any order; null otherwise.
-    private List<KeyVersion>? _unsorted;
+    private List<KvChange>? _unsorted;
 
     // Whether the current entry has created a revision.
     private bool _hasRevision;
@@ -92,6 +92,9 @@ internal sealed class KvState
 
     /// <summary>The account that asked for the current entry; 0 for nobody with an account. Not part of the replicated state.</summary>
     internal long Account { get; set; }
+
+    /// <summary>Collects the changes for a <see cref="ChangeObserver"/>; null if there is none. Not part of the replicated state.</summary>
+    internal List<KvChange>? Changes { get; set; }
 
     /// <summary>The newest revision. An empty store is at 1, as in etcd, so that 0 is never the revision of anything.</summary>
     internal long Revision { get; private set; } = 1;
@@ -241,8 +244,8 @@ internal sealed class KvState
         if (_unsorted is { } unsorted)
         {
             _unsorted = null;
-            unsorted.Sort((left, right) => left.Key.SequenceCompareTo(right.Key));
-            unsorted.ForEach(_events.Append);
+            unsorted.Sort((left, right) => left.Version.Key.SequenceCompareTo(right.Version.Key));
+            unsorted.ForEach(Record);
         }
 
         // A revision is dropped whole, even beyond the share.
@@ -265,12 +268,11 @@ internal sealed class KvState
         return true;
     }
 
-    /// <summary>Skips this many indexes and revisions. Only between two entries.</summary>
-    internal void Raise(long by)
-    {
-        AppliedIndex += by;
-        Revision += by;
-    }
+    /// <summary>Skips ahead to a revision, if it is a later one, and compacts everything before the current one.</summary>
+    internal void BumpRevision(long revision) => CompactedRevision = Revision = Math.Max(Revision, revision);
+
+    /// <summary>Skips ahead to an index, if it is a later one. Only between two entries.</summary>
+    internal void BumpIndex(long index) => AppliedIndex = Math.Max(AppliedIndex, index);
 
     /// <summary>Freezes the index for readers.</summary>
     internal TreeRoot Freeze() => _tree.Freeze();
@@ -344,15 +346,21 @@ internal sealed class KvState
         Count(version);
         if (_unsorted is { } unsorted)
         {
-            unsorted.Add(version);
+            unsorted.Add(new KvChange(version, was.Live));
         }
         else
         {
-            _events.Append(version);
+            Record(new KvChange(version, was.Live));
         }
 
         _share++;
         Steps++;
+    }
+
+    private void Record(KvChange change)
+    {
+        _events.Append(change.Version);
+        Changes?.Add(change);
     }
 
     private void Count(KeyVersion version)

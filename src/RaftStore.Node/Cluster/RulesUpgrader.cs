@@ -7,7 +7,7 @@ namespace RaftStore.Node.Cluster;
 
 /// <summary>On the leader: raises the <see cref="RulesVersion"/> to the highest one that all members support, learners included. Pump thread.</summary>
 /// <remarks>All must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
-internal sealed class RulesUpgrader(PumpContext context, MemberCalls calls, JobProposals proposals, Applier applier) : PumpPart
+internal sealed class RulesUpgrader(PumpContext context, MemberCalls calls, JobProposals proposals) : PumpPart
 {
     /// <summary>The pause between two rounds. It is short, because a new cluster also starts at version 1.</summary>
     private const int IntervalMs = 100;
@@ -24,7 +24,7 @@ internal sealed class RulesUpgrader(PumpContext context, MemberCalls calls, JobP
         }
 
         _nextRoundMs = context.NowMs + IntervalMs;
-        if (applier.Store!.Current.Rules < context.Options.MaxRulesVersion)
+        if (context.Rules < context.Options.MaxRulesVersion)
         {
             StartRound();
         }
@@ -56,7 +56,7 @@ internal sealed class RulesUpgrader(PumpContext context, MemberCalls calls, JobP
         _pending--;
         _supported[member] = supported ?? RulesVersion.V1;
         RulesVersion common = context.Core.Configuration.Members.Min(each => _supported.GetValueOrDefault(each.Id, RulesVersion.V1));
-        if (common > applier.Store?.Current.Rules && common <= context.Options.MaxRulesVersion)
+        if (common > context.Rules && common <= context.Options.MaxRulesVersion)
         {
             proposals.TryPropose(new UpgradeRulesCommand(common));
         }

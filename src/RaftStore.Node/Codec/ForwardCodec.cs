@@ -21,7 +21,8 @@ internal static class ForwardCodec
     public static int BytesOf(ReadOnlyMemory<byte> command) => CommandHeaderBytes + command.Length;
 
     /// <summary>A result's length in a frame, in bytes.</summary>
-    public static int BytesOf(in ForwardedResult result) => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
+    public static int BytesOf(in ForwardedResult result)
+        => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
     /// <summary>Encodes writes. The first one gets the id <paramref name="firstId"/>, the others the following ids.</summary>
     /// <param name="lengthBytes">The sum of <see cref="BytesOf(ReadOnlyMemory{byte})"/> over the writes.</param>
@@ -56,9 +57,11 @@ internal static class ForwardCodec
 
     /// <summary>Encodes results.</summary>
     /// <param name="kind"><see cref="FrameKind.ForwardRecall"/> if they are sent again.</param>
-    public static PeerFrame Encode(Envelope envelope, ReadOnlySpan<ForwardedResult> results, FrameKind kind = FrameKind.ForwardResponse)
+    /// <param name="appliedIndex">See <see cref="ForwardResponse.AppliedIndex"/>.</param>
+    public static PeerFrame Encode(
+        Envelope envelope, ReadOnlySpan<ForwardedResult> results, FrameKind kind = FrameKind.ForwardResponse, long appliedIndex = 0)
     {
-        int length = 0;
+        int length = appliedIndex > 0 ? sizeof(long) : 0;
         foreach (ref readonly ForwardedResult result in results)
         {
             length += BytesOf(result);
@@ -76,6 +79,11 @@ internal static class ForwardCodec
             {
                 result.Result.Write(writer.Reserve(bytes));
             }
+        }
+
+        if (appliedIndex > 0)
+        {
+            writer.UInt64((ulong)appliedIndex);
         }
 
         return writer.Finish();
@@ -112,7 +120,7 @@ internal static class ForwardCodec
     public static ForwardResponse? DecodeResponse(Envelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
-        if (count == 0 || count > (uint)(reader.Remaining / ResultHeaderBytes) || (count > 1 && reader.Remaining > FrameBytes))
+        if (count == 0 || count > (uint)(reader.Remaining / ResultHeaderBytes) || (count > 1 && reader.Remaining > FrameBytes + sizeof(long)))
         {
             return null;
         }
@@ -133,7 +141,8 @@ internal static class ForwardCodec
             results[i] = new ForwardedResult(id, outcome, result);
         }
 
-        return reader.IsComplete ? new ForwardResponse(envelope.From, envelope.To, envelope.Term, results) : null;
+        long appliedIndex = reader.Remaining > 0 ? reader.Number(1) : 0;
+        return reader.IsComplete ? new ForwardResponse(envelope.From, envelope.To, envelope.Term, results) { AppliedIndex = appliedIndex } : null;
     }
 
     /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>

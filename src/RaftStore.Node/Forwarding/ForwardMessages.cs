@@ -53,4 +53,8 @@ internal sealed record ForwardQuestion(NodeId From, NodeId To, long Term, IReadO
 }
 
 /// <summary>The outcomes of forwarded commands.</summary>
-internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term);
+internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
+{
+    /// <summary>The sender's applied index, which covers these commands. 0 if it is left out, because some member may not be able to read it.</summary>
+    public long AppliedIndex { get; init; }
+}

@@ -8,7 +8,7 @@ namespace RaftStore.Node.Forwarding;
 
 /// <summary>Collects answers to other members' writes during a pass, and sends them in as few frames as possible. If an answer is lost, the member
 /// asks for it again. Pump thread.</summary>
-internal sealed class ForwardReplies(Outbox outbox, RaftNode core)
+internal sealed class ForwardReplies(PumpContext context)
 {
     private readonly List<PeerReplies> _peers = [];
 
@@ -41,8 +41,7 @@ internal sealed class ForwardReplies(Outbox outbox, RaftNode core)
         List<ForwardedResult> answers = [.. question.Ids.Select(recent.Find).OfType<ForwardedResult>()];
         if (answers.Count > 0)
         {
-            PeerFrame frame = ForwardCodec.Encode(outbox.EnvelopeFor(core, question.From), CollectionsMarshal.AsSpan(answers), FrameKind.ForwardRecall);
-            outbox.Send(question.From, PeerChannel.Control, frame);
+            Send(question.From, PeerChannel.Control, FrameKind.ForwardRecall, answers);
         }
     }
 
@@ -60,9 +59,17 @@ internal sealed class ForwardReplies(Outbox outbox, RaftNode core)
 
     private void Flush(PeerReplies peer)
     {
-        outbox.Send(peer.To, PeerChannel.Bulk, ForwardCodec.Encode(outbox.EnvelopeFor(core, peer.To), CollectionsMarshal.AsSpan(peer.Results)));
+        Send(peer.To, PeerChannel.Bulk, FrameKind.ForwardResponse, peer.Results);
         peer.Results.Clear();
         peer.Bytes = 0;
+    }
+
+    private void Send(NodeId to, PeerChannel channel, FrameKind kind, List<ForwardedResult> results)
+    {
+        // Builds from before rules version 2 refuse a frame with the index.
+        long appliedIndex = context.Rules >= RulesVersion.V2 ? context.Core.AppliedIndex : 0;
+        Envelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
+        context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex));
     }
 
     private PeerReplies PeerOf(NodeId id)
@@ -76,7 +83,7 @@ internal sealed class ForwardReplies(Outbox outbox, RaftNode core)
         }
 
         // Forget members that have left.
-        _peers.RemoveAll(peer => peer.Bytes == 0 && !core.Knows(peer.To));
+        _peers.RemoveAll(peer => peer.Bytes == 0 && !context.Core.Knows(peer.To));
         PeerReplies added = new(id);
         _peers.Add(added);
         return added;

@@ -18,6 +18,7 @@ internal sealed class Applier
     /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
+    private readonly PumpContext _context;
     private readonly RaftNode _core;
     private readonly ProposedWrites _writes;
     private readonly Tallies _tallies;
@@ -37,12 +38,13 @@ internal sealed class Applier
     private EntryId _done;
     private long _doneClusterTimeMs;
 
-    public Applier(NodeStart start, RaftNode core, ProposedWrites writes, Tallies tallies)
+    public Applier(NodeStart start, PumpContext context, ProposedWrites writes)
     {
-        _store = start.Store;
-        _core = core;
+        _context = context;
+        _core = context.Core;
         _writes = writes;
-        _tallies = tallies;
+        _tallies = context.Tallies;
+        Use(start.Store);
         _microseconds = start.Microseconds;
         _done = Last = start.Initial.Applied;
         _doneClusterTimeMs = ClusterTimeMs = start.Store.Current.ClusterTimeMs;
@@ -109,6 +111,7 @@ internal sealed class Applier
         _batch = null;
         _isInEntry = false;
         _store = null;
+        _context.Changes.Clear();
 
         // An earlier snapshot may be dropped again before any pass has shown it.
         _isReplaced = false;
@@ -126,10 +129,17 @@ internal sealed class Applier
         Invariant.Check(metadata.LastIncluded.Index >= BegunIndex, $"a snapshot of {metadata.LastIncluded} cannot replace the state at {BegunIndex}");
         Invariant.Check(store.Current.AppliedIndex == metadata.LastIncluded.Index,
             $"the snapshot of {metadata.LastIncluded} holds the state at {store.Current.AppliedIndex}");
-        _store = store;
+        Use(store);
         _isReplaced = true;
         _done = Last = metadata.LastIncluded;
         _doneClusterTimeMs = ClusterTimeMs = metadata.ClusterTimeMs;
+    }
+
+    private void Use(KvStore store)
+    {
+        store.Observe(_context.Changes.Add);
+        _context.Rules = store.Current.Rules;
+        _store = store;
     }
 
     private EntryBatch? Next()
@@ -149,17 +159,7 @@ internal sealed class Applier
     {
         do
         {
-            if (!_isInEntry)
-            {
-                _entries.MoveNext();
-                Entry entry = _entries.Current;
-
-                // An entry that is not a command only advances the applied index and the cluster time.
-                _store!.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
-                _isInEntry = true;
-            }
-
-            if (_store!.GoOn(VersionsAtOnce, out KvResult result))
+            if (TryFinishEntry(batch, out KvResult result))
             {
                 _isInEntry = false;
                 EntryId ended = _entries.Current.Id;
@@ -174,9 +174,34 @@ internal sealed class Applier
         return false;
     }
 
+    /// <summary>Begins or continues an entry.</summary>
+    /// <returns>True at its end.</returns>
+    private bool TryFinishEntry(EntryBatch batch, out KvResult result)
+    {
+        try
+        {
+            if (!_isInEntry)
+            {
+                _entries.MoveNext();
+                Entry entry = _entries.Current;
+
+                // An entry that is not a command only advances the applied index and the cluster time.
+                _store!.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
+                _isInEntry = true;
+            }
+
+            return _store!.GoOn(VersionsAtOnce, out result);
+        }
+        catch (Exception cause)
+        {
+            throw new ApplyException(_entries.Current.Id, cause);
+        }
+    }
+
     private void Publish()
     {
         _store!.Publish();
+        _context.Rules = _store.Current.Rules;
         _core.Applied(_done.Index);
         Last = _done;
         ClusterTimeMs = _doneClusterTimeMs;

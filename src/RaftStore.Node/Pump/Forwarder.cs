@@ -7,6 +7,7 @@ namespace RaftStore.Node.Pump;
 
 /// <summary>Forwards writes to the leader and remembers them until it answers. A write is sent to a leader only once. It is sent again only after that leader
 /// refused it, or if it certainly never left. Many writes share a frame, which <see cref="Calls.MemberCalls"/> does not support. Pump thread.</summary>
+/// <remarks>The caller gets its result once this node has applied the write too, so that a stale read here shows it.</remarks>
 internal sealed class Forwarder(PumpContext context, WaiterList<WriteWaiter> waiting, WriteFinisher finish)
 {
     /// <summary>How many heartbeat intervals to wait for answers from a former leader. If it is alive and hears from the new leader, it answers within one or
@@ -17,6 +18,7 @@ internal sealed class Forwarder(PumpContext context, WaiterList<WriteWaiter> wai
     private const int OverdueHeartbeats = 2;
 
     private readonly WriteTable _underWay = new();
+    private readonly WaiterList<WriteWaiter> _committed = new();
     private readonly List<WriteWaiter> _frame = [];
     private readonly RetryPause _pause = new();
     private (NodeId Leader, long Term) _followed;
@@ -25,8 +27,8 @@ internal sealed class Forwarder(PumpContext context, WaiterList<WriteWaiter> wai
 
     private long OverdueMs => (long)OverdueHeartbeats * context.Options.Raft.HeartbeatIntervalMs;
 
-    /// <summary>Writes that the leader has not answered.</summary>
-    public int Count => _underWay.Count;
+    /// <summary>Writes that the leader has not answered, or that this node has not applied.</summary>
+    public int Count => _underWay.Count + _committed.Count;
 
     /// <summary>Forwards all waiting writes if there is a leader.</summary>
     public void Push()
@@ -50,6 +52,7 @@ internal sealed class Forwarder(PumpContext context, WaiterList<WriteWaiter> wai
     /// <summary>Handles the leader's answers.</summary>
     public void Take(ForwardResponse response)
     {
+        context.Core.LearnCommit(response, response.AppliedIndex);
         foreach (ForwardedResult result in response.Results)
         {
             if (_underWay.Find((long)result.Id) is WriteWaiter write && write.ForwardedTo == response.From)
@@ -61,10 +64,15 @@ internal sealed class Forwarder(PumpContext context, WaiterList<WriteWaiter> wai
                 }
 
                 _underWay.Remove(write);
-                Answered(write, result);
+                Answered(write, result, response.AppliedIndex);
             }
         }
+
+        FinishApplied();
     }
+
+    /// <summary>Gives their results to the callers whose writes are applied here.</summary>
+    public void FinishApplied() => FinishCommitted(context.Core.AppliedIndex);
 
     /// <summary>Handles a lost or new connection: what could not be sent may be sent now.</summary>
     public void Take(PeerChange change)
@@ -109,15 +117,35 @@ internal sealed class Forwarder(PumpContext context, WaiterList<WriteWaiter> wai
     }
 
     /// <summary>Forgets a write.</summary>
-    public void Remove(WriteWaiter write) => _underWay.Remove(write);
+    public void Remove(WriteWaiter write)
+    {
+        if (write.Stage == WriteStage.Committed)
+        {
+            _committed.Remove(write);
+        }
+        else
+        {
+            _underWay.Remove(write);
+        }
+    }
 
     /// <summary>Ends all waiting writes, because the node is stopping.</summary>
     public void Stop()
     {
+        FinishCommitted(long.MaxValue);
         while (_underWay.First is WriteWaiter write)
         {
             _underWay.Remove(write);
             finish(write, Unknown(RefusalReason.ShuttingDown));
+        }
+    }
+
+    private void FinishCommitted(long upToIndex)
+    {
+        while (_committed.First is WriteWaiter write && write.Key <= upToIndex)
+        {
+            _committed.Remove(write);
+            finish(write, write.Outcome);
         }
     }
 
@@ -204,12 +232,15 @@ internal sealed class Forwarder(PumpContext context, WaiterList<WriteWaiter> wai
         return true;
     }
 
-    private void Answered(WriteWaiter write, in ForwardedResult result)
+    private void Answered(WriteWaiter write, in ForwardedResult result, long appliedIndex)
     {
         switch (result.Outcome)
         {
             case ForwardOutcome.Applied:
-                finish(write, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.Result));
+                write.Stage = WriteStage.Committed;
+                write.Key = appliedIndex;
+                write.Outcome = new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.Result);
+                _committed.Add(write);
                 break;
             case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
                 // The write was certainly not applied, so another leader may get it at once; the same leader only after a pause.

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 
@@ -24,6 +25,8 @@ internal sealed class PumpContext
 
     public required Tallies Tallies { get; init; }
 
+    public required ChangeFeed Changes { get; init; }
+
     /// <summary>The progress of every snapshot that this leader is sending.</summary>
     public Dictionary<NodeId, SnapshotTransfer> SnapshotTransfers { get; } = [];
 
@@ -46,6 +49,9 @@ internal sealed class PumpContext
 
     /// <summary>Where this node's log was last found damaged on disk; null if it was not.</summary>
     public DamagedLog? DamagedLog { get; set; }
+
+    /// <summary>The rules of the applied state. Every member supports them.</summary>
+    public RulesVersion Rules { get; set; }
 
     /// <summary>True while the process is short of memory. A leader then accepts no command that needs more.</summary>
     public bool IsLowOnMemory { get; set; }

@@ -33,7 +33,7 @@ internal sealed class PumpParts
         _held = new HeldMessages(message => context.Outbox.Send(message));
         LeaderAbsence absence = new(context);
         _writes = new WritePath(context, _log, absence, writePool);
-        Applier = new Applier(start, context.Core, _writes.Proposed, context.Tallies);
+        Applier = new Applier(start, context, _writes.Proposed);
         _reads = new ReadPath(context, absence, Applier);
         LogRetention retention = new(context, _log);
         SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.Told);
@@ -59,7 +59,7 @@ internal sealed class PumpParts
             _writes,
             new HistoryUpkeep(context, MakeJob(), Applier),
             new LeaseUpkeep(context, MakeJob(), Applier),
-            new RulesUpgrader(context, _calls, MakeJob(), Applier),
+            new RulesUpgrader(context, _calls, MakeJob()),
             comparison,
             _reads,
             repair,

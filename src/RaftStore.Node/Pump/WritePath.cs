@@ -27,7 +27,7 @@ internal sealed class WritePath : PumpPart
         _context = context;
         _room = new WriteRoom(context, log);
         _absence = absence;
-        _replies = new ForwardReplies(context.Outbox, context.Core);
+        _replies = new ForwardReplies(context);
         _intake = new ForwardIntake(context, pool, _replies, TakeOfOther);
         _forwarder = new Forwarder(context, _waiting, Finish);
         Proposed = new ProposedWrites(context, Retry, Finish);
@@ -123,7 +123,7 @@ internal sealed class WritePath : PumpPart
             case WriteStage.Proposed:
                 Proposed.Expired(write);
                 break;
-            case WriteStage.Forwarded:
+            case WriteStage.Forwarded or WriteStage.Committed:
                 _forwarder.Remove(write);
                 Finish(write, WriteCertainty.Unknown, RefusalReason.TimedOut);
                 break;
@@ -140,6 +140,8 @@ internal sealed class WritePath : PumpPart
             Refuse(write, RefusalReason.NoLeader);
         }
     }
+
+    public override void Applied() => _forwarder.FinishApplied();
 
     /// <summary>Sends other members the answers from this pass.</summary>
     public override void EndPass() => _replies.Flush();

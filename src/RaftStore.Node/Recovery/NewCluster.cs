@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using RaftStore.Kv;
 using RaftStore.Node.Formation;
@@ -7,30 +8,47 @@ using RaftStore.Storage;
 namespace RaftStore.Node;
 
 /// <summary>A new cluster with one member, made from the state of another cluster: from a backup, or from what is left of a lost one.</summary>
-/// <remarks>Nothing may mistake it for the old one. It gets a new id, which keeps out every member and file of the old cluster. Its revision is
-/// raised, so that no revision is ever used for two different contents: a client that remembers a revision from after the backup would otherwise
-/// believe that nothing had changed.</remarks>
+/// <remarks>Nothing may mistake it for the old one. It gets a new id, which keeps out every member and file of the old cluster. Its revision continues
+/// as <see cref="HistoryFork"/> says, and all earlier ones are compacted. So a client that remembers one reads the store again.</remarks>
 /// <param name="Cluster">Its id.</param>
 /// <param name="Name">The name of its only member.</param>
 /// <param name="PeerAddress">That member's peer address, host:port.</param>
-/// <param name="RaiseBy">How far to raise the revision: more than the old cluster may have written since.</param>
-public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddress, long RaiseBy)
+/// <param name="Index">The index of its snapshot.</param>
+/// <param name="Revision">Its first revision.</param>
+public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddress, long Index, long Revision)
 {
-    /// <summary>A week at 1,600 writes per second.</summary>
-    public const long RaiseByDefault = 1_000_000_000;
-
-    /// <summary>Revisions are numbers in JSON, and many readers keep only 53 bits.</summary>
-    public const long RaiseByMax = 1L << 50;
+    /// <summary>The help for <c>--bump-revision</c>.</summary>
+    public const string BumpHelp = "Raise the revision by exactly N. Default: above every revision of the old cluster and of earlier restores, "
+        + "which needs a correct clock.";
 
     /// <summary>The only member's id. Ids must not be reused within a cluster, but this is a new one.</summary>
     private static readonly NodeId OnlyMember = new(1);
 
+    /// <summary>The command line that starts its member; followed by a line of advice, if other machines can reach it.</summary>
+    /// <param name="path">Its data directory.</param>
+    public string StartCommand(string path)
+    {
+        int colon = PeerAddress.LastIndexOf(':');
+        string host = PeerAddress[..colon];
+        string start = $"raftstore --name {Name} --data {path} --peer-listen";
+        return host == "localhost" || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address))
+            ? $"{start} {PeerAddress}"
+            : $"{start} {(host.StartsWith('[') ? "[::]" : "0.0.0.0")}{PeerAddress[colon..]} --peer-advertise {PeerAddress} --insecure\n"
+                + "If the cluster uses certificates between its nodes, give the --peer-tls flags in place of --insecure.";
+    }
+
     /// <summary>Makes one with a random id.</summary>
-    public static NewCluster Draw(string name, string peerAddress, long raiseBy = RaiseByDefault)
+    /// <param name="last">The last index and revision that are known of the old cluster.</param>
+    /// <param name="unixTimeMs">The wall clock.</param>
+    /// <param name="bump">How far to raise both, at least 0; null to let <see cref="HistoryFork"/> choose.</param>
+    /// <returns>Null if the revision would be too high.</returns>
+    public static NewCluster? Draw(string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
         RandomNumberGenerator.Fill(bytes);
-        return new NewCluster(new ClusterId(Math.Max(1, BitConverter.ToUInt64(bytes))), name, peerAddress, raiseBy);
+        return HistoryFork.Above(last.Index, unixTimeMs, bump) is { } index && HistoryFork.Above(last.Revision, unixTimeMs, bump) is { } revision
+            ? new NewCluster(new ClusterId(Math.Max(1, BitConverter.ToUInt64(bytes))), name, peerAddress, index, revision)
+            : null;
     }
 
     /// <summary>Creates the data directory of the only member: a snapshot of the state, an empty log, and last the identity, so that a node refuses
@@ -38,10 +56,9 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
     /// <param name="path">An empty directory, or one that does not exist.</param>
     /// <param name="store">The state. Its revision is raised, and it must not be used afterwards.</param>
     /// <param name="term">The term of its last entry.</param>
-    /// <returns>The new revision.</returns>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
     /// <exception cref="StorageIoException">The disk is full or failed. The unfinished directory must be removed; no node starts from it.</exception>
-    public long Write(IFileSystem files, string path, KvStore store, long term)
+    public void Write(IFileSystem files, string path, KvStore store, long term)
     {
         using DataDirectory directory = DataDirectory.Open(files, path);
         if (directory.Identity is { } owner)
@@ -49,7 +66,7 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
             throw new DataDirectoryException(path, -1, $"the directory is not empty: it belongs to node {owner.Name} of cluster {owner.Cluster}");
         }
 
-        store.Raise(RaiseBy);
+        store.Fork(Index, Revision);
         KvView view = store.Current;
         Configuration members = FoundingList.Create([(Name, PeerAddress)]);
         Invariant.Check(members.IsVoter(OnlyMember), $"the only member of a new cluster got an id other than {OnlyMember}");
@@ -62,6 +79,5 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
         }
 
         directory.WriteIdentity(new NodeIdentity(Cluster, OnlyMember, Name, FormationState.Formed, members));
-        return view.Revision;
     }
 }

@@ -20,7 +20,7 @@ public static class NodeRecovery
     /// <param name="report">Called now and then with the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replay does not give the state that was recorded. The
     /// message names the file.</exception>
-    /// <exception cref="UnknownCommandException">A newer version wrote an entry.</exception>
+    /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static RecoveredNode Recover(
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,
             Action<RecoveryProgress>? report = null)

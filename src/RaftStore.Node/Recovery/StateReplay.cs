@@ -56,6 +56,9 @@ internal sealed class StateReplay
     /// <summary>What the log's writer computed.</summary>
     public Checkpoint Checkpoint { get; init; }
 
+    /// <summary>The first entry that is not applied, and what gets it and each later one instead.</summary>
+    public (long Index, Action<Entry> OnSkipped) Stop { get; init; } = (long.MaxValue, static _ => { });
+
     /// <summary>How the replay differs from the <see cref="Checkpoint"/>; null if it does not, or has not reached it.</summary>
     public string? Mismatch { get; private set; }
 
@@ -71,17 +74,29 @@ internal sealed class StateReplay
     }
 
     /// <summary>Applies a batch.</summary>
-    /// <exception cref="UnknownCommandException">A newer version wrote an entry.</exception>
-    /// <exception cref="KvInvariantException">An invariant of the state machine is broken.</exception>
+    /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public void Apply(EntryBatch batch)
     {
         foreach (Entry entry in batch)
         {
-            Store.Apply(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
+            if (entry.Id.Index >= Stop.Index)
+            {
+                Stop.OnSkipped(entry);
+                continue;
+            }
+
+            try
+            {
+                Store.Apply(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
+            }
+            catch (Exception cause)
+            {
+                throw new ApplyException(entry.Id, cause);
+            }
         }
 
         Applied = batch.Last;
-        if (Applied == Checkpoint.Entry)
+        if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index)
         {
             Store.Publish();
             Mismatch = Store.Current.HashValue == Checkpoint.StateHash

@@ -8,6 +8,9 @@ namespace RaftStore.Node;
 /// without changing anything.</summary>
 public sealed record SurvivingState
 {
+    /// <summary>The most entries in <see cref="Skipped"/>.</summary>
+    public const int MaxListed = 1000;
+
     /// <summary>The node that the directory belongs to.</summary>
     public required NodeIdentity Identity { get; init; }
 
@@ -35,14 +38,23 @@ public sealed record SurvivingState
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
     public QuarantineNote? Quarantine { get; init; }
 
-    /// <summary>The state with every entry up to <see cref="Last"/> applied, even those not known to be committed, because their writes may have been
-    /// acknowledged.</summary>
+    /// <summary>How the replay differs from what the log's writer computed; null if it does not.</summary>
+    public string? Mismatch { get; init; }
+
+    /// <summary>The entries that were not applied, on request. The list ends after <see cref="MaxListed"/>.</summary>
+    public required IReadOnlyList<SkippedEntry> Skipped { get; init; }
+
+    /// <summary>How many of all skipped entries are requests of clients.</summary>
+    public required long SkippedRequests { get; init; }
+
+    /// <summary>The state with every other entry applied, even those not known to be committed, because their writes may have been acknowledged.</summary>
     public required KvStore Store { get; init; }
 
     /// <summary>Reads a directory of a formed cluster.</summary>
+    /// <param name="beforeIndex">The first entry to skip; all later ones are skipped too. What the snapshot holds cannot be skipped.</param>
     /// <exception cref="DataDirectoryException">Something in it is damaged, or its cluster was never formed.</exception>
-    /// <exception cref="UnknownCommandException">A newer version wrote an entry.</exception>
-    public static SurvivingState Read(IFileSystem files, DataDirectory directory)
+    /// <exception cref="ApplyException">An entry cannot be applied.</exception>
+    public static SurvivingState Read(IFileSystem files, DataDirectory directory, long beforeIndex = long.MaxValue)
     {
         if (directory.Identity is not { State: FormationState.Formed } identity)
         {
@@ -50,7 +62,13 @@ public sealed record SurvivingState
         }
 
         SnapshotStore snapshots = SnapshotStore.OpenUnchanged(files, directory.SnapshotPath, identity.Cluster);
-        StateReplay replay = new(snapshots, identity.Founders, keptBytesMax: 0);
+        List<SkippedEntry> skipped = [];
+        long skippedRequests = 0;
+        StateReplay replay = new(snapshots, identity.Founders, keptBytesMax: 0)
+        {
+            Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
+            Stop = (beforeIndex, Skip),
+        };
         RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, new WalOptions(), replay.Snapshot, replay.Intake);
         replay.Store.Publish();
         long committedRevision = replay.Store.Current.Revision;
@@ -71,20 +89,36 @@ public sealed record SurvivingState
             CommittedRevision = committedRevision,
             TornBytes = log.TornBytes,
             Quarantine = directory.Quarantine.Read(),
+            Mismatch = replay.Mismatch,
+            Skipped = skipped,
+            SkippedRequests = skippedRequests,
             Store = replay.Store,
         };
+
+        void Skip(Entry entry)
+        {
+            bool isCommand = entry.Kind == EntryKind.Command;
+            skippedRequests += isCommand && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
+            if (skipped.Count < MaxListed)
+            {
+                skipped.Add(new SkippedEntry(entry.Id, isCommand ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()));
+            }
+        }
     }
 
     /// <summary>Makes a new cluster with one member in the same directory, and keeps the old data next to it. A crash leaves one or the other.</summary>
     /// <param name="directory">The directory, still locked.</param>
     /// <param name="plan">The new cluster.</param>
-    /// <returns>The new revision.</returns>
     /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the exchange.</exception>
-    public long Replace(IFileSystem files, DataDirectory directory, NewCluster plan)
+    public void Replace(IFileSystem files, DataDirectory directory, NewCluster plan)
     {
         directory.DiscardReplacement();
-        long revision = plan.Write(files, directory.ReplacementPath, Store, Last.Term);
+        plan.Write(files, directory.ReplacementPath, Store, Last.Term);
         directory.TakeReplacement();
-        return revision;
     }
 }
+
+/// <summary>An entry that a recovery gives up.</summary>
+/// <param name="Id">Its index and term.</param>
+/// <param name="Description">What it does and to which keys, without values.</param>
+public readonly record struct SkippedEntry(EntryId Id, string Description);

@@ -16,6 +16,9 @@ internal enum WriteStage : byte
 
     /// <summary>It was sent to the leader.</summary>
     Forwarded,
+
+    /// <summary>The leader has applied it, but this node has not yet.</summary>
+    Committed,
 }
 
 /// <summary>A write, from a caller on this node or from a node that forwarded it.</summary>
@@ -35,7 +38,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 
     public WriteStage Stage { get; set; }
 
-    /// <summary>While proposed, the entry's index; while forwarded, the request's id.</summary>
+    /// <summary>While proposed, the entry's index; while forwarded, the request's id; once committed, the index to wait for.</summary>
     public long Key { get; set; }
 
     /// <summary>While proposed, the entry's term.</summary>

@@ -151,6 +151,7 @@ internal sealed class Confirmations
         // node is, so no timestamp is echoed.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
+        follower.SentCommitIndex = _state.CommitIndex;
         _state.Output.Send(new Heartbeat(
             _state.Id,
             follower.Id,

@@ -164,9 +164,9 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(append.LeaderCommit);
     }
 
-    // What the leader has committed is committed here too, as far as this log is known to match. Neither its own disk nor its acknowledgements matter:
-    // a node whose disk hangs still answers reads.
-    private void LearnCommit(long leaderCommit)
+    /// <summary>What the leader has committed is committed here too, as far as this log is known to match. Neither its own disk nor its acknowledgements
+    /// matter: a node whose disk hangs still answers reads.</summary>
+    public void LearnCommit(long leaderCommit)
     {
         _leaderCommit = Math.Max(_leaderCommit, leaderCommit);
         State.CommitTo(Math.Min(_leaderCommit, _matchIndex));
@@ -244,6 +244,11 @@ internal sealed class Follower(CoreState state) : Role(state)
 
         State.CommitTo(heartbeat.LeaderCommit);
         LearnCommit(heartbeat.CommitAtEcho);
+        if (heartbeat.ReadRound == 0)
+        {
+            return;
+        }
+
         if (heartbeat.EchoedStampMs >= 0 && heartbeat.EchoedStampMs <= State.NowMs && heartbeat.QuorumAgeMs >= 0)
         {
             State.Freshness.Offer(heartbeat.EchoedStampMs - heartbeat.QuorumAgeMs, heartbeat.CommitAtEcho, State.Log.AppliedIndex);

@@ -171,6 +171,7 @@ internal sealed class Leader : Role
         }
 
         _replicator.SendEntries();
+        _replicator.AnnounceCommit();
         _transfer.GoOn();
     }
 

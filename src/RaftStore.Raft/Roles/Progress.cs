@@ -59,6 +59,9 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>The timestamp of its own clock from its last heartbeat response; -1 before that.</summary>
     public long StampMs { get; set; } = -1;
 
+    /// <summary>The newest commit index that was sent to it. A heartbeat repeats it if that message is lost.</summary>
+    public long SentCommitIndex { get; set; }
+
     /// <summary>The last applied index it reported.</summary>
     public long AppliedIndex { get; set; }
 

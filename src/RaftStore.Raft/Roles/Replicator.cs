@@ -127,6 +127,25 @@ internal sealed class Replicator
         }
     }
 
+    /// <summary>Tells the followers that the last entry is committed. While later entries follow, their messages carry the commit index, or their own commit
+    /// is announced; so a busy leader sends nothing here.</summary>
+    public void AnnounceCommit()
+    {
+        if (_state.CommitIndex < _state.Log.Last.Index)
+        {
+            return;
+        }
+
+        foreach (Progress follower in _followers)
+        {
+            if (follower.SentCommitIndex < _state.CommitIndex && follower.Frontier == _state.Log.Last)
+            {
+                follower.SentCommitIndex = _state.CommitIndex;
+                _state.Output.Send(Heartbeat.OfCommit(_state.Id, follower.Id, _state.Term, _state.CommitIndex));
+            }
+        }
+    }
+
     /// <summary>Handles an answer to AppendEntries.</summary>
     /// <returns>False if no honest follower could have sent it.</returns>
     public bool Answered(AppendEntriesResponse response)
@@ -367,6 +386,7 @@ internal sealed class Replicator
         _state.Output.Send(new AppendEntries(
             _state.Id, follower.Id, _state.Term, prev, ImmutableCollectionsMarshal.AsImmutableArray(batches), _state.CommitIndex));
         follower.Sent(count == 0 ? prev : batches[^1].Last, bytes, _state.NowMs);
+        follower.SentCommitIndex = _state.CommitIndex;
         return true;
     }
 

@@ -76,9 +76,12 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
             new UnaryMethod<TxnRequest, TxnResponse>(EtcdMethods.Txn, Right.Keys, transactions.TxnAsync, "/kv/txn"),
             new UnaryMethod<CompactionRequest, CompactionResponse>(EtcdMethods.Compact, Right.Settings, keys.CompactAsync, "/kv/compaction"),
             new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, Right.Keys, watches.WatchAsync, "/watch"),
-            new UnaryMethod<LockRequest, LockResponse>(EtcdMethods.Lock, Right.Keys, queues.LockAsync, "/lock/lock"),
+            new UnaryMethod<LockRequest, LockResponse>(EtcdMethods.Lock, Right.Keys, queues.LockAsync, "/lock/lock") { IsLongRunning = true },
             new UnaryMethod<UnlockRequest, HeaderResponse>(EtcdMethods.Unlock, Right.Keys, queues.UnlockAsync, "/lock/unlock"),
-            new UnaryMethod<CampaignRequest, CampaignResponse>(EtcdMethods.Campaign, Right.Keys, queues.CampaignAsync, "/election/campaign"),
+            new UnaryMethod<CampaignRequest, CampaignResponse>(EtcdMethods.Campaign, Right.Keys, queues.CampaignAsync, "/election/campaign")
+            {
+                IsLongRunning = true,
+            },
             new UnaryMethod<ProclaimRequest, HeaderResponse>(EtcdMethods.Proclaim, Right.Keys, queues.ProclaimAsync, "/election/proclaim"),
             new UnaryMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Leader, Right.Keys, queues.LeaderAsync, "/election/leader"),
             new StreamMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Observe, Right.Keys, queues.ObserveAsync, "/election/observe"),

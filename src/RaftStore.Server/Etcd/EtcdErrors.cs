@@ -25,6 +25,9 @@ internal static class EtcdErrors
 
     public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
 
+    /// <summary>etcd's Go client gives a watch up after <see cref="NoLeader"/>, but resumes it on another member after this.</summary>
+    public static RpcException Stalled() => Of(StatusCode.Unavailable, "this member does not keep up with the cluster; use another one");
+
     public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");
 
     public static RpcException NotLeader() => Of(StatusCode.FailedPrecondition, "not leader");
@@ -91,6 +94,9 @@ internal static class EtcdErrors
     {
         StatusCode.OK => StatusCodes.Status200OK,
         StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => StatusCodes.Status400BadRequest,
+
+        // etcd's locks and elections refuse with this code, and its gateway says 500. But the server has not failed.
+        StatusCode.Unknown => StatusCodes.Status400BadRequest,
         StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
         StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
         StatusCode.NotFound => StatusCodes.Status404NotFound,

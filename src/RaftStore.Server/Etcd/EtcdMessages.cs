@@ -52,7 +52,8 @@ internal static class EtcdMessages
         Limit = (int)Math.Clamp(request.Limit, 0, int.MaxValue),
         KeysOnly = request.KeysOnly,
         CountOnly = request.CountOnly,
-        Order = (ItemOrder)request.SortTarget,
+        Order = Enum.IsDefined(request.SortTarget) && Enum.IsDefined(request.SortOrder)
+            ? (ItemOrder)request.SortTarget : throw EtcdErrors.Invalid("invalid sort option"),
         IsDescending = request.SortOrder == SortOrder.Descend,
         Created = new RevisionLimits(request.MinCreateRevision, request.MaxCreateRevision),
         Modified = new RevisionLimits(request.MinModRevision, request.MaxModRevision),

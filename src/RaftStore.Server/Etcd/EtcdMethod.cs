@@ -17,15 +17,19 @@ internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
     /// <summary>What the node must be able to do.</summary>
     public Needs Needs { get; init; } = Needs.State;
 
+    /// <summary>True if a call may wait for other calls.</summary>
+    public bool IsLongRunning { get; init; } = method.Type != MethodType.Unary;
+
     /// <summary>Makes its routes. gRPC itself answers what arrives on the first.</summary>
     public IEnumerable<ApiRoute> ToRoutes(JsonGateway gateway)
     {
-        yield return new ApiRoute("grpc", method.FullName, "POST", Needs, right, Handle: null) { IsShort = true };
+        yield return new ApiRoute("grpc", method.FullName, "POST", Needs, right, Handle: null) { IsShort = true, IsLongRunning = IsLongRunning };
         foreach (string path in from version in Versions from path in json select version + path)
         {
             yield return new ApiRoute("etcd", path, "POST", Needs, right, (context, request) => HandleAsync(gateway, context, request))
             {
                 BodyLimit = right == Right.None ? CallMemory.CheckPublicAsync : gateway.BodyLimit,
+                IsLongRunning = IsLongRunning,
             };
         }
     }

@@ -69,7 +69,7 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
     /// <summary>Drops the history before a revision.</summary>
     public async Task<CompactionResponse> CompactAsync(EtcdCall call, CompactionRequest request)
     {
-        ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(request.Revision));
+        ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(Math.Max(0, request.Revision)));
         return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new CompactionResponse { Header = host.HeaderAt(outcome.Result.Revision) };
     }
 

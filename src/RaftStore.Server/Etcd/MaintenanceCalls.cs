@@ -108,7 +108,7 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
             throw EtcdErrors.NotLeader();
         }
 
-        NodeId target = new((uint)request.TargetId);
+        NodeId target = new(unchecked((uint)request.TargetId));
         if (target.Value != request.TargetId || !status.Configuration.IsMember(target) || status.Configuration.IsLearner(target))
         {
             throw EtcdErrors.BadTransferee();

@@ -73,7 +73,6 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     {
         KeyRange range = Under(request.Name);
         long sent = 0;
-        using WatchStream changes = await WatchAsync(call, new WatchQuery(range), after: null);
         while (true)
         {
             RangeResponse found = await OldestAsync(call, request.Name);
@@ -83,7 +82,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
                 await answers.WriteAsync(new LeaderResponse { Header = found.Header, Kv = leader }, call.Cancelled);
             }
 
-            await WaitAsync(call, changes);
+            await WaitAsync(call, new WatchQuery(range), found.Header!.Revision, static _ => true);
         }
     }
 
@@ -117,16 +116,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         call = call with { Cancelled = end.Token };
         try
         {
-            using WatchStream ends = await WatchAsync(call, new WatchQuery(Under(name)) { HasPuts = false }, entered.Header!.Revision);
-            while ((await OldestAsync(call, name)).Kvs is not [var oldest] || oldest.CreateRevision != own.CreateRevision)
-            {
-                await WaitAsync(call, ends);
-                if ((await keys.RangeAsync(call, new RangeRequest { Key = key })).Count == 0)
-                {
-                    throw new RpcException(new Status(StatusCode.Unknown, "mutex: session is expired"));
-                }
-            }
-
+            await WaitForTurnAsync(call, Under(name), own);
             return own;
         }
         catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
@@ -134,37 +124,78 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             // The caller has gone, or hears that it has no place in the queue. Then its key must not hold up those behind it.
             // That also holds if they have lost the right to it.
             ServiceCall leaving = call.Service with { Caller = Caller.Cluster };
-            if (!await TryLeaveAsync(leaving, own))
+            if (!await TryLeaveAsync(leaving, Under(name), own, mayRelease: own.Version == 1))
             {
-                _ = Task.Run(() => LeaveAsync(leaving, own), CancellationToken.None);
+                _ = Task.Run(() => LeaveAsync(leaving, Under(name), own), CancellationToken.None);
             }
 
             throw stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
         }
     }
 
-    private async Task LeaveAsync(ServiceCall call, KeyValue own)
+    /// <summary>Waits until a key is the oldest of its queue. It looks again only when the key before it goes, so an unlock costs one read.</summary>
+    private async Task WaitForTurnAsync(EtcdCall call, KeyRange queue, KeyValue own)
+    {
+        while (true)
+        {
+            RangeResponse last = await keys.RangeAsync(call, new RangeRequest
+            {
+                Key = queue.Start,
+                RangeEnd = queue.End!.Value,
+                MaxCreateRevision = own.CreateRevision,
+                SortTarget = SortTarget.Create,
+                SortOrder = SortOrder.Descend,
+                Limit = 2,
+                KeysOnly = true,
+            });
+            if (last.Kvs is not [var newest, ..] || newest.CreateRevision != own.CreateRevision)
+            {
+                throw new RpcException(new Status(StatusCode.Unknown, "mutex: session is expired"));
+            }
+
+            if (last.Kvs is not [_, var before])
+            {
+                return;
+            }
+
+            await WaitAsync(call, new WatchQuery(queue) { HasPuts = false }, last.Header!.Revision,
+                deleted => deleted.Key.Span.SequenceEqual(before.Key.Span) || deleted.Key.Span.SequenceEqual(own.Key.Span));
+        }
+    }
+
+    /// <summary>Keeps trying to leave after the call has failed. By now the lease's owner may have taken the lock with this key in some other way.</summary>
+    private async Task LeaveAsync(ServiceCall call, KeyRange queue, KeyValue own)
     {
         for (int i = 0; i < LeavingTriesMax && !stopping.IsCancellationRequested; i++)
         {
             await Task.Delay(LeavingPause, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (await TryLeaveAsync(call, own))
+            if (await TryLeaveAsync(call, queue, own, mayRelease: false))
             {
                 return;
             }
         }
     }
 
-    /// <summary>Deletes a key, unless its owner has joined the queue again with it.</summary>
+    /// <summary>Deletes a call's key, unless a later call has written it. All calls with one name and lease share the key.</summary>
+    /// <param name="mayRelease">False if another call may have been given the lock. Then the key stays if it is the oldest.</param>
     /// <returns>False if the cluster did not answer.</returns>
-    private async Task<bool> TryLeaveAsync(ServiceCall call, KeyValue own)
+    private async Task<bool> TryLeaveAsync(ServiceCall call, KeyRange queue, KeyValue own, bool mayRelease)
     {
+        RequestOp delete = new() { RequestDeleteRange = new DeleteRangeRequest { Key = own.Key } };
+        Compare isOldest = new()
+        {
+            Key = queue.Start,
+            RangeEnd = queue.End!.Value,
+            Target = CompareTarget.Create,
+            Result = CompareResult.Greater,
+            CreateRevision = own.CreateRevision - 1,
+        };
         try
         {
             await transactions.TxnAsync(new EtcdCall(call, CancellationToken.None), new TxnRequest
             {
-                Compare = [new Compare { Key = own.Key, Target = CompareTarget.Create, CreateRevision = own.CreateRevision }],
-                Success = [new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = own.Key } }],
+                Compare = [new Compare { Key = own.Key, Target = CompareTarget.Mod, ModRevision = own.ModRevision }],
+                Success = [mayRelease ? delete : new RequestOp { RequestTxn = new TxnRequest { Compare = [isOldest], Failure = [delete] } }],
             });
             return true;
         }
@@ -196,19 +227,21 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         });
     }
 
-    private async Task<WatchStream> WatchAsync(EtcdCall call, WatchQuery query, long? after)
+    /// <summary>Waits for a change after a revision. It also returns if history no longer tells, so the caller must look again.</summary>
+    private async Task WaitAsync(EtcdCall call, WatchQuery query, long afterRevision, Func<KvItem, bool> isAwaited)
     {
-        (WatchStream? stream, Problem? problem) = await store.WatchAsync(call.Service, query, after);
-        return stream ?? throw EtcdErrors.Of(problem!);
-    }
-
-    private static async Task WaitAsync(EtcdCall call, WatchStream changes)
-    {
+        (WatchStream? stream, Problem? problem) = await store.WatchAsync(call.Service, query, afterRevision);
+        using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
         List<WatchMessage> messages = [];
-        await changes.ReadAsync(messages, TimeSpan.FromSeconds(10), call.Cancelled);
-        if (changes.ResumeAt > 0)
+        while (changes is { ResumeAt: 0 } && !messages.Exists(message => message.Changes.Any(change => isAwaited(change.Item))))
         {
-            throw EtcdErrors.Of(new Problem(ProblemType.Compacted, "The queue's changes are gone."));
+            if (changes.IsStalled)
+            {
+                throw host.Replica!.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
+            }
+
+            messages.Clear();
+            await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
         }
     }
 }

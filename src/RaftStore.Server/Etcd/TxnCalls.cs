@@ -47,9 +47,10 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
             : new KvTransaction([.. compares.Select(ToCompare)], ToOperations(success), ToOperations(failure));
     }
 
-    private static KvCompare ToCompare(Compare compare)
+    /// <param name="compare">JSON can say null here.</param>
+    private static KvCompare ToCompare(Compare? compare)
     {
-        KeyRange range = EtcdMessages.ToRange(compare.Key, compare.RangeEnd);
+        KeyRange range = EtcdMessages.ToRange((compare ?? throw EtcdErrors.EmptyKey()).Key, compare.RangeEnd);
         (KvCompareTarget target, long number) = compare.Target switch
         {
             CompareTarget.Version => (KvCompareTarget.Version, compare.Version),
@@ -74,7 +75,7 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
         KvOperations operations = new();
         foreach (RequestOp request in requests)
         {
-            if (request.RequestRange is { } read)
+            if ((request ?? throw EtcdErrors.EmptyKey()).RequestRange is { } read)
             {
                 operations.Read(EtcdMessages.ToQuery(read));
             }

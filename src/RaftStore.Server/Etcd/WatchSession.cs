@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
@@ -36,9 +37,34 @@ internal sealed class WatchSession(
     private readonly List<Task> _tasks = [];
     private long _nextId;
     private bool _owesProgress;
+    private volatile ExceptionDispatchInfo? _failure;
 
     /// <summary>Carries out the client's requests until it disconnects.</summary>
+    /// <exception cref="RpcException">This node cannot serve the stream any more.</exception>
     public async Task RunAsync(IAsyncStreamReader<WatchRequest> requests)
+    {
+        try
+        {
+            await ServeAsync(requests);
+        }
+        catch (OperationCanceledException) when (_failure is not null)
+        {
+            // A watch has ended the stream. The client hears why below.
+        }
+
+        _failure?.Throw();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _end.CancelAsync();
+        await Task.WhenAll(_tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _turn.Dispose();
+        _end.Dispose();
+    }
+
+    private async Task ServeAsync(IAsyncStreamReader<WatchRequest> requests)
     {
         while (await requests.MoveNext(_end.Token))
         {
@@ -65,15 +91,6 @@ internal sealed class WatchSession(
 
         // The client has nothing more to ask, and goes on reading.
         await Task.Delay(Timeout.Infinite, _end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
-    {
-        await _end.CancelAsync();
-        await Task.WhenAll(_tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _turn.Dispose();
-        _end.Dispose();
     }
 
     private async Task CreateAsync(WatchCreateRequest request)
@@ -140,6 +157,7 @@ internal sealed class WatchSession(
 
             // Clients expect what they have missed in one answer.
             stream.PieceBytes = HistoryBytesMax;
+            stream.NeedsLeader = false;
             SessionWatch watch = new(id, request, stream, header.Revision, _end.Token);
             _watches.Add(id, watch);
             _tasks.Add(FollowAsync(watch));
@@ -181,6 +199,10 @@ internal sealed class WatchSession(
                         await SendAsync(answer with { Header = host.HeaderAt(answer.Events![^1].Kv!.ModRevision) }, watch);
                     }
                 }
+                else if (watch.Stream.IsStalled)
+                {
+                    throw EtcdErrors.Stalled();
+                }
                 else if (watch.Request.ProgressNotify && watch.Stream.ResumeAt == 0 && revision >= watch.Request.StartRevision)
                 {
                     await SendAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = watch.Id }, watch);
@@ -197,11 +219,11 @@ internal sealed class WatchSession(
         {
             // The client has ended the watch, or the whole stream.
         }
-        catch (Exception)
+        catch (Exception failure)
         {
             // The client must not take silence for a quiet store.
+            _failure = ExceptionDispatchInfo.Capture(failure);
             await _end.CancelAsync();
-            throw;
         }
         finally
         {

@@ -1,5 +1,6 @@
 using System.IO.Pipelines;
 using System.Net;
+using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -15,7 +16,6 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     private readonly ConnectionContext _connection;
     private readonly IDuplexPipe _transport;
     private readonly UnreadAnswers _unread;
-    private readonly IPAddress _client;
     private readonly ClientMeter? _meter;
     private long _unsent;
     private bool _isHurried;
@@ -27,7 +27,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
         _transport = connection.Transport;
         _unread = unread;
         Input = new ClientInput(_transport.Input, meter, recent);
-        _client = (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
+        Client = (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
     }
 
     /// <inheritdoc/>
@@ -36,6 +36,9 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     /// <inheritdoc/>
     public PipeWriter Output => this;
 
+    /// <summary>The client's address.</summary>
+    public IPAddress Client { get; }
+
     /// <summary>Counts the connection's bytes; null if they are not limited.</summary>
     public ClientMeter? Meter => _meter;
 
@@ -43,7 +46,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     public long SentBytes { get; private set; }
 
     /// <summary>Whether there would be a free place if the server had to wait for this client.</summary>
-    public bool HasRoom => _unread.HasRoom(_client);
+    public bool HasRoom => _unread.HasRoom(Client);
 
     /// <inheritdoc/>
     public override bool CanGetUnflushedBytes => _transport.Output.CanGetUnflushedBytes;
@@ -61,6 +64,25 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
         connection.Transport = output;
         connection.Features.Set(output);
         return limits.TakeConnection(client);
+    }
+
+    /// <summary>Gives the client <see cref="ClientSockets.ShortPatience"/> from now on. One thread at a time.</summary>
+    public void ShortenTimeout()
+    {
+        if (_isHurried || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)
+        {
+            return;
+        }
+
+        _isHurried = true;
+        try
+        {
+            ClientSockets.SetPatience(feature.Socket, ClientSockets.ShortPatience);
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The connection has just ended.
+        }
     }
 
     /// <inheritdoc/>
@@ -98,7 +120,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
     {
-        if (!_unread.TryEnter(_client, out bool isPatient))
+        if (!_unread.TryEnter(this))
         {
             // Not on this thread: the server holds a lock while it flushes.
             ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
@@ -107,17 +129,11 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
 
         try
         {
-            if (!isPatient && !_isHurried && _connection.Features.Get<IConnectionSocketFeature>() is { } feature)
-            {
-                _isHurried = true;
-                ClientSockets.SetPatience(feature.Socket, ClientSockets.ShortPatience);
-            }
-
             return await sending;
         }
         finally
         {
-            _unread.Leave(_client);
+            _unread.Leave(this);
         }
     }
 }

@@ -13,7 +13,7 @@ internal static class ClientSockets
     /// as reading, every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    /// <summary>The same for a client with many unread answers. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
+    /// <summary>The same while many responses are unread. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
     public static readonly TimeSpan ShortPatience = TimeSpan.FromSeconds(5);
 
     /// <summary>How much unsent data the kernel buffers. Without a limit it takes 4 MiB per connection. With a larger limit, a slow reader counts as

@@ -9,11 +9,11 @@ using RaftStore.Server.Limits;
 namespace RaftStore.Server.Hosting;
 
 /// <summary>Counts the frames of an HTTP/2 connection, and closes it if they exceed the <see cref="FrameBudget"/>.</summary>
-internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output, ILogger log) : PipeReader, IDuplexPipe
+internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output, FrameBudget budget, ILogger log)
+    : PipeReader, IDuplexPipe
 {
     private static readonly LogGate Floods = new(intervalMs: 10_000);
 
-    private readonly FrameBudget _budget = new();
     private ReadOnlySequence<byte> _read;
 
     /// <inheritdoc/>
@@ -23,13 +23,15 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     public PipeWriter Output => transport.Output;
 
     /// <summary>Inserts itself before the server if the connection uses HTTP/2.</summary>
-    public static void Attach(ConnectionContext connection, ILogger log)
+    /// <param name="maxStreams">How many streams it may have open.</param>
+    public static void Attach(ConnectionContext connection, int maxStreams, ILogger log)
     {
         if (connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8))
         {
-            Http2Input input = new(connection, connection.Transport, connection.Features.GetRequiredFeature<ClientOutput>(), log);
-            connection.Transport = input;
-            connection.Features.Set(input._budget);
+            FrameBudget budget = new(maxStreams);
+            connection.Transport = new Http2Input(connection, connection.Transport, connection.Features.GetRequiredFeature<ClientOutput>(), budget, log);
+            connection.Features.Set(budget);
+            connection.Features.Set(new LongRunningRequests(maxStreams));
         }
     }
 
@@ -56,7 +58,7 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        bool isFlood = !_budget.TryTake(_read.Slice(0, consumed), output.SentBytes, Environment.TickCount64);
+        bool isFlood = !budget.TryTake(_read.Slice(0, consumed), output.SentBytes, Environment.TickCount64);
         _read = default;
         transport.Input.AdvanceTo(consumed, examined);
         if (isFlood)

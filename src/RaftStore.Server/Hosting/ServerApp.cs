@@ -2,6 +2,7 @@ using System.Text;
 using System.Threading.RateLimiting;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Console;
@@ -35,8 +36,8 @@ internal static class ServerApp
     /// <summary>A process with little memory reads ahead so little that this many connections with unfinished requests fill a sixteenth of it.</summary>
     private const int UnfinishedRequests = 2000;
 
-    /// <summary>The most requests at once on an HTTP/2 connection. A client shares one connection between all its requests.</summary>
-    private const int StreamsMax = 256;
+    /// <summary>What an open HTTP/2 stream costs. The streams of one connection may take a 64th of the memory.</summary>
+    private const int StreamBytes = 8 << 10;
 
     /// <summary>Room for a key, and for what surrounds a value, in a gRPC message.</summary>
     private const int MessageRoomBytes = 64 << 10;
@@ -99,8 +100,9 @@ internal static class ServerApp
         builder.Services.PostConfigure<GrpcServiceOptions>(grpc => grpc.CompressionProviders.Clear());
         builder.Services.AddHostedService<NodeHostService>();
         builder.Services.AddHostedService(services => services.GetRequiredService<NodeQuota>());
-        builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs)
-            + TimeSpan.FromSeconds(15));
+
+        // By then every request has its outcome. What is left are clients that do not finish sending or reading.
+        builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
         app.Use(app.Services.GetRequiredService<HttpApi>().Before);
 
@@ -114,6 +116,9 @@ internal static class ServerApp
 
     private static int ConnectionsMaxFor(long memoryBytes, ServerSettings settings) =>
         (int)Math.Min(settings.ConnectionsMax, memoryBytes / 8 / ConnectionBytes);
+
+    /// <summary>The most requests at once on an HTTP/2 connection. A client shares one connection between all its requests.</summary>
+    private static int MaxStreamsFor(long memoryBytes) => (int)Math.Clamp(memoryBytes / 64 / StreamBytes, 512, 16 << 10);
 
     private static void ConfigureLogging(WebApplicationBuilder builder)
     {
@@ -174,6 +179,7 @@ internal static class ServerApp
                 using ConnectionPlace place = new(room, room.IsAcquired ? ClientOutput.Attach(connection, unread, clients, host.Clients) : null);
                 if (place.IsGranted)
                 {
+                    using OpeningConnection opening = new(connection);
                     await (certificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
                     await next(connection);
                 }
@@ -185,13 +191,14 @@ internal static class ServerApp
 
             endpoint.Use(next => connection =>
             {
-                Http2Input.Attach(connection, log);
+                connection.Features.GetRequiredFeature<OpeningConnection>().Dispose();
+                Http2Input.Attach(connection, MaxStreamsFor(memoryBytes), log);
                 return next(connection);
             });
         });
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;
-        limits.Http2.MaxStreamsPerConnection = StreamsMax;
+        limits.Http2.MaxStreamsPerConnection = MaxStreamsFor(memoryBytes);
         limits.MaxRequestBodySize = settings.ValueBytesMax;
         limits.MaxRequestLineSize = RequestLineBytesMax;
         limits.MaxRequestHeadersTotalSize = RequestHeaderBytesMax;

@@ -12,12 +12,14 @@ internal sealed class UnreadAnswers(int placesMax)
     /// on.</summary>
     private const int PlaceBytes = 160 << 10;
 
-    /// <summary>How many connections of one client may stop reading for <see cref="ClientSockets.Patience"/>; further ones get
-    /// <see cref="ClientSockets.ShortPatience"/>.</summary>
+    /// <summary>While more connections than this wait, all of them get <see cref="ClientSockets.ShortPatience"/>.</summary>
     private const int PatientMax = 16;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<IPAddress, int> _countByClient = [];
+
+    /// <summary>The waiting connections that still have the usual timeout.</summary>
+    private readonly HashSet<ClientOutput> _patient = [];
     private int _count;
 
     /// <summary>The number of places for a process with this much memory: they may use an eighth of it, 128 MiB at most.</summary>
@@ -46,34 +48,43 @@ internal sealed class UnreadAnswers(int placesMax)
     }
 
     /// <summary>Takes a place for a client that the server must wait for.</summary>
-    /// <param name="isPatient">False if the client gets less time than usual.</param>
     /// <returns>False if no place is free; otherwise <see cref="Leave"/> returns it.</returns>
-    public bool TryEnter(IPAddress client, out bool isPatient)
+    public bool TryEnter(ClientOutput connection)
     {
         lock (_gate)
         {
-            int count = _countByClient.GetValueOrDefault(client);
-            isPatient = count < PatientMax;
+            int count = _countByClient.GetValueOrDefault(connection.Client);
             if (count >= placesMax - _count)
             {
                 return false;
             }
 
-            _countByClient[client] = count + 1;
-            _count++;
+            _countByClient[connection.Client] = count + 1;
+            _patient.Add(connection);
+            if (++_count > PatientMax)
+            {
+                foreach (ClientOutput waiting in _patient)
+                {
+                    waiting.ShortenTimeout();
+                }
+
+                _patient.Clear();
+            }
+
             return true;
         }
     }
 
     /// <summary>Returns the place: the client reads again, or has disconnected.</summary>
-    public void Leave(IPAddress client)
+    public void Leave(ClientOutput connection)
     {
         lock (_gate)
         {
             _count--;
-            if (--_countByClient[client] == 0)
+            _patient.Remove(connection);
+            if (--_countByClient[connection.Client] == 0)
             {
-                _countByClient.Remove(client);
+                _countByClient.Remove(connection.Client);
             }
         }
     }

@@ -48,6 +48,9 @@ internal sealed record ApiRoute(string Name, string Path, string Methods, Needs 
     /// <summary>True if answering is so quick that it may run on a thread that others wait for.</summary>
     public bool IsShort { get; init; }
 
+    /// <summary>True if its requests may wait for other requests, as watches and locks do. A DELETE never does.</summary>
+    public bool IsLongRunning { get; init; }
+
     /// <summary>The longest body that it takes.</summary>
     public BodyLimit BodyLimit { get; init; } = BodyLimits.SmallJson;
 

@@ -38,6 +38,18 @@ internal sealed class CompactEndpoint(StoreService store, BodyReader bodies, Com
         return null;
     }
 
+    /// <summary>Writes the response to a request that has compacted.</summary>
+    public static void WriteAnswer(HttpResponse response, long revision, long compactedRevision)
+    {
+        ShortJson body = default;
+        body.Append("{\"revision\":"u8);
+        body.Append(revision);
+        body.Append(",\"compactedRevision\":"u8);
+        body.Append(compactedRevision);
+        body.Append("}"u8);
+        WholeBody.Write(response, MediaTypes.Json, body.Written);
+    }
+
     private static bool TryParse(ReadOnlySpan<byte> body, out long revision)
     {
         revision = 0;
@@ -54,16 +66,5 @@ internal sealed class CompactEndpoint(StoreService store, BodyReader bodies, Com
         {
             return false;
         }
-    }
-
-    private static void WriteAnswer(HttpResponse response, long revision, long compactedRevision)
-    {
-        ShortJson body = default;
-        body.Append("{\"revision\":"u8);
-        body.Append(revision);
-        body.Append(",\"compactedRevision\":"u8);
-        body.Append(compactedRevision);
-        body.Append("}"u8);
-        WholeBody.Write(response, MediaTypes.Json, body.Written);
     }
 }

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Kv;
+using RaftStore.Server.Limits;
 using RaftStore.Server.Metrics;
 using RaftStore.Server.Security;
 using RaftStore.Server.Service;
@@ -49,6 +50,7 @@ internal sealed class RequestPipeline
         ApiRoute route = _routes.Find(target.Path);
         AuditEntry? audit = null;
         Problem? problem = null;
+        LongRunningRequests? longRunning = null;
         _metrics.Enter();
         try
         {
@@ -63,7 +65,8 @@ internal sealed class RequestPipeline
             {
                 Visitor visitor = await _access.AdmitAsync(context, target, route);
                 audit = visitor.Audit;
-                problem = visitor.Problem ?? await HandleAsync(context, target, route, visitor);
+                longRunning = route.IsLongRunning && !HttpMethods.IsDelete(context.Request.Method) ? context.Features.Get<LongRunningRequests>() : null;
+                problem = longRunning?.Enter() ?? visitor.Problem ?? await HandleAsync(context, target, route, visitor);
             }
             else if (problem.Type.Status < StatusCodes.Status500InternalServerError)
             {
@@ -100,6 +103,7 @@ internal sealed class RequestPipeline
         }
         finally
         {
+            longRunning?.Leave();
             AccessControl.Leave(context, audit, problem);
             _metrics.Leave(route, context.Request.Method, context.Response.StatusCode, Stopwatch.GetTimestamp() - startedTicks);
         }
@@ -118,6 +122,10 @@ internal sealed class RequestPipeline
         if (route.Handle is null)
         {
             CallerFeature.Set(context, visitor.Caller, visitor.Audit);
+            if (route.Right != Right.None)
+            {
+                context.Features.Get<FrameBudget>()?.NoteGrpcCall();
+            }
         }
 
         return (route.Handle ?? _passOn)(context, new ApiRequest(target, route, visitor.Caller, guard, visitor.Audit));

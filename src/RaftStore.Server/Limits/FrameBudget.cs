@@ -13,9 +13,10 @@ namespace RaftStore.Server.Limits;
 ///  5  u32  stream, big-endian
 /// </code>
 /// </remarks>
-internal sealed class FrameBudget
+/// <param name="maxStreams">How many streams the connection may have open.</param>
+internal sealed class FrameBudget(int maxStreams)
 {
-    /// <summary>Almost four times as many as a connection has open streams.</summary>
+    /// <summary>Ordinary clients send a few such frames a second.</summary>
     public const int WastePerSecond = 1000;
 
     private const int PrefaceBytes = 24;
@@ -42,7 +43,9 @@ internal sealed class FrameBudget
     private long _replies;
     private long _second;
     private int _waste;
+    private int _unservedStreams;
     private int _requests;
+    private volatile bool _isGrpcClient;
 
     private enum FrameType : byte
     {
@@ -58,6 +61,10 @@ internal sealed class FrameBudget
     /// <summary>Says that a stream has turned out to be a request. Until then it counts as waste, because Kestrel drops malformed ones. Any thread.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
+    /// <summary>Says that a gRPC call was admitted. From now on the client may cancel any number of calls: it could as well let them run, and closing the
+    /// connection would fail all its other calls. Any thread.</summary>
+    public void NoteGrpcCall() => _isGrpcClient = true;
+
     /// <summary>Counts the frames in the next bytes from the client, which may begin and end anywhere.</summary>
     /// <param name="read">Bytes that arrived together.</param>
     /// <param name="sentBytes">All that the server has sent so far.</param>
@@ -67,10 +74,10 @@ internal sealed class FrameBudget
     {
         if (nowMs / 1000 != _second)
         {
-            (_second, _waste) = (nowMs / 1000, 0);
+            (_second, _waste, _unservedStreams) = (nowMs / 1000, 0, 0);
         }
 
-        _waste -= Interlocked.Exchange(ref _requests, 0);
+        _unservedStreams -= Interlocked.Exchange(ref _requests, 0);
         (_lastStreamBeforeRead, _readHasPing) = (_lastStream, false);
         SequenceReader<byte> reader = new(read);
         while (TryReadHeader(ref reader))
@@ -80,7 +87,8 @@ internal sealed class FrameBudget
             _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / SettingsBytesMax : 0;
         }
 
-        return _waste <= WastePerSecond;
+        // A client may open all its streams at once, before any is served.
+        return _waste <= WastePerSecond && (_isGrpcClient || _unservedStreams <= maxStreams + WastePerSecond);
     }
 
     private bool TryReadHeader(ref SequenceReader<byte> reader)
@@ -110,12 +118,13 @@ internal sealed class FrameBudget
             case FrameType.Headers when stream > _lastStream:
                 _lastStream = stream;
                 _replies -= RepliesPerStream;
-                return true;
+                _unservedStreams++;
+                return false;
             case FrameType.Ping when !_readHasPing:
                 // gRPC measures the link with thousands of pings a second, but it waits for each answer.
                 _readHasPing = true;
                 return false;
-            case FrameType.Reset when stream > _lastStreamBeforeRead:
+            case FrameType.Reset when stream > _lastStreamBeforeRead && !_isGrpcClient:
                 // Rapid reset (CVE-2023-44487): the client never wanted an answer.
                 return true;
             case FrameType.Reset or FrameType.WindowUpdate or FrameType.Priority:

@@ -14,7 +14,10 @@ internal sealed record PeerLimits
     /// thread (10–25 µs).</summary>
     public int DirectBytesMax { get; init; } = 64 << 10;
 
-    /// <summary>Time limit for the whole handshake, in milliseconds.</summary>
+    /// <summary>Time from accepting a connection until its hello has arrived, TLS included, in milliseconds. A member needs three round trips.</summary>
+    public int HelloTimeoutMs { get; init; } = 2500;
+
+    /// <summary>Time limit for each later step of the handshake, in milliseconds.</summary>
     public int HandshakeTimeoutMs { get; init; } = 5000;
 
     /// <summary>Time limit for connecting, in milliseconds.</summary>

@@ -149,8 +149,9 @@ internal sealed class PeerListener : IDisposable
         {
             if (!_stopped.WaitOne(0))
             {
-                _sockets.Encrypt(socket, isServer: true, _limits.HandshakeTimeoutMs);
-                _reception.Serve(socket, () => EndHandshake(socket));
+                long deadlineMs = Environment.TickCount64 + _limits.HelloTimeoutMs;
+                _sockets.Encrypt(socket, isServer: true, _limits.HelloTimeoutMs);
+                _reception.Serve(socket, (int)(deadlineMs - Environment.TickCount64), () => EndHandshake(socket));
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)

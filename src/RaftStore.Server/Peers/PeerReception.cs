@@ -36,12 +36,13 @@ internal sealed class PeerReception(PeerIdentity self, Func<string, string, Node
 
     /// <summary>Serves one connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
     /// <param name="socket">The connection; the caller disposes of it.</param>
+    /// <param name="helloTimeoutMs">How long to wait for the hello.</param>
     /// <param name="handshakeEnded">Called once it is known who the other side is.</param>
-    public void Serve(PeerSocket socket, Action handshakeEnded)
+    public void Serve(PeerSocket socket, int helloTimeoutMs, Action handshakeEnded)
     {
         try
         {
-            PeerHello? hello = HandshakeFrames.ReadHello(socket, limits.HandshakeTimeoutMs);
+            PeerHello? hello = HandshakeFrames.ReadHello(socket, helloTimeoutMs);
             if (hello is null)
             {
                 return;

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
+using RaftStore.Kv;
 using RaftStore.Kvctl.Output;
 using RaftStore.Node;
 using RaftStore.Server.Settings;
@@ -15,9 +16,6 @@ internal static class RecoverCommand
     /// <summary>The command's name.</summary>
     public const string Name = "recover";
 
-    private static readonly string WrongBump =
-        string.Create(CultureInfo.InvariantCulture, $"--bump-revision must be a whole number from 0 to {NewCluster.RaiseByMax}.");
-
     /// <summary>Runs it.</summary>
     /// <param name="arguments">The arguments after the name.</param>
     /// <exception cref="SettingsException">An argument is missing, unknown or malformed (exit code 2).</exception>
@@ -27,18 +25,19 @@ internal static class RecoverCommand
     {
         var data = new Option<string>("--data") { Description = "The data directory of a surviving member. Required.", HelpName = "DIR" };
         var dryRun = new Option<bool>("--dry-run") { Description = "Show what the directory holds and what would be done, but change nothing." };
-        var bump = new Option<long?>("--bump-revision")
+        var bump = new Option<long?>("--bump-revision") { Description = NewCluster.BumpHelp, HelpName = "N" };
+        var before = new Option<long?>("--before-entry")
         {
-            Description = "How far to raise the revision, so that no revision of the lost cluster is used again. Default: 1000000000",
-            HelpName = "N",
+            Description = "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node.",
+            HelpName = "INDEX",
         };
         RootCommand root = new(
-            "Makes a new cluster with one member from a surviving data directory, after a cluster has lost a majority of its members for good. Stop the "
-            + "node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the highest term, or the "
-            + "highest index if the terms are equal. The old data is kept in a subdirectory. Exit codes: 0 done, 2 bad argument, 3 data directory "
-            + "refused, 4 a write failed, 5 an entry cannot be applied.")
+            "Makes a new cluster with one member from a surviving data directory, after a cluster has lost a majority of its members for good, or cannot "
+            + "apply an entry. Stop the node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the "
+            + "highest term, or the highest index if the terms are equal. The old data is kept in a subdirectory. Exit codes: 0 done, 2 bad argument, "
+            + "3 data directory refused, 4 a write failed, 5 an entry cannot be applied.")
         {
-            data, dryRun, bump,
+            data, dryRun, bump, before,
         };
         ParseResult parsed = root.Parse([.. arguments], new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
         if (parsed.Errors.Count > 0)
@@ -54,14 +53,15 @@ internal static class RecoverCommand
 
         string path = parsed.GetValue(data) is { Length: > 0 } given
             ? Path.GetFullPath(given) : throw new SettingsException($"{Name}: --data is missing: name the data directory to recover.");
-        long raiseBy = parsed.GetValue(bump) ?? NewCluster.RaiseByDefault;
-        if (raiseBy is < 0 or > NewCluster.RaiseByMax)
+        if (parsed.GetValue(bump) < 0 || parsed.GetValue(before) < 0)
         {
-            throw new SettingsException($"{Name}: {WrongBump}");
+            throw new SettingsException($"{Name}: {NotANumber(parsed.GetValue(bump) < 0 ? bump : before)}");
         }
 
-        Recover(path, raiseBy, parsed.GetValue(dryRun), output);
+        Recover(path, parsed.GetValue(bump), parsed.GetValue(before), parsed.GetValue(dryRun), output);
     }
+
+    private static string NotANumber(Option option) => $"{option.Name} must be a whole number, 0 or more.";
 
     private static string Describe(ParseResult parsed) => parsed.UnmatchedTokens is [var unknown, ..]
         ? unknown.StartsWith('-') ? $"there is no '{unknown}'. See raftstore {Name} --help."
@@ -70,10 +70,11 @@ internal static class RecoverCommand
         {
             OptionResult { Tokens.Count: 0, Option: var option } => $"{option.Name} needs a value: {option.HelpName}.",
             OptionResult { Tokens.Count: > 1, Option: var option } => $"{option.Name} is given twice. Leave one out.",
-            _ => WrongBump,
+            OptionResult { Option: var option } => NotANumber(option),
+            _ => parsed.Errors[0].Message,
         };
 
-    private static void Recover(string path, long raiseBy, bool isDryRun, TextWriter output)
+    private static void Recover(string path, long? bump, long? beforeIndex, bool isDryRun, TextWriter output)
     {
         PosixFileSystem files = new();
         if (!files.DirectoryExists(path))
@@ -83,12 +84,24 @@ internal static class RecoverCommand
         }
 
         using DataDirectory directory = DataDirectory.Open(files, path);
-        SurvivingState state = SurvivingState.Read(files, directory);
+        SurvivingState state = SurvivingState.Read(files, directory, beforeIndex ?? long.MaxValue);
+        if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index)
+        {
+            throw new SettingsException(string.Create(CultureInfo.InvariantCulture,
+                $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
+                + $"Correct --before-entry, or leave it out. To go back before the snapshot, restore a backup."));
+        }
+
         string peer = (state.Members.Find(state.Identity.Node) ?? state.Identity.Founders.Find(state.Identity.Node))?.PeerAddress
             ?? throw new DataDirectoryException(path, -1,
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
                 + $"member's directory");
-        NewCluster plan = NewCluster.Draw(state.Identity.Name, peer, raiseBy);
+
+        // Each entry that is given up may have made a revision.
+        KvView view = state.Store.Current;
+        (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
+        NewCluster plan = NewCluster.Draw(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
+            ?? throw new SettingsException($"{Name}: {HistoryFork.TooHigh} Give a smaller --bump-revision.");
         using StringWriter report = new();
         RecoveryReport.Write(report, path, state, plan);
         output.Write(output == Console.Out && TerminalSize.Width(file: 1) is { } width ? Words.Wrap(report.ToString(), width) : report.ToString());
@@ -99,11 +112,11 @@ internal static class RecoverCommand
         }
 
         output.Flush();
-        long revision = state.Replace(files, directory, plan);
+        state.Replace(files, directory, plan);
         output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"""
-            Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {revision}.
+            Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {plan.Revision}.
             The old data is in {directory.AsidePath(plan.Cluster)}: delete it when you no longer need it.
-            Start it:  raftstore --name {plan.Name} --data {path}
+            Start it:  {plan.StartCommand(path)}
             """));
     }
 }

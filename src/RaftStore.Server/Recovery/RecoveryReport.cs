@@ -18,11 +18,20 @@ internal static class RecoveryReport
         output.WriteLine($"members          {string.Join(", ", members)}");
         output.WriteLine(state.Snapshot.Index == 0
             ? "snapshot         none" : $"snapshot         up to entry {state.Snapshot.Index} of term {state.Snapshot.Term}");
-        output.WriteLine($"last entry       {state.Last.Index} of term {state.Last.Term}, at revision {view.Revision}; no entry before it is missing");
-        output.WriteLine($"known committed  up to entry {state.CommitIndex}, revision {state.CommittedRevision}");
+        if (state.Skipped.Count == 0)
+        {
+            output.WriteLine($"last entry       {state.Last.Index} of term {state.Last.Term}, at revision {view.Revision}; no entry before it is missing");
+            output.WriteLine($"known committed  up to entry {state.CommitIndex}, revision {state.CommittedRevision}");
+        }
+        else
+        {
+            output.WriteLine($"last entry       {state.Last.Index} of term {state.Last.Term}");
+            output.WriteLine($"last applied     {view.AppliedIndex}, at revision {view.Revision}; no entry before it is missing");
+        }
+
         output.WriteLine(
             $"holds            {Words.Count(view.KeyCount, "key")}, {Words.Count(view.StoredBytes, "byte")}, history from revision {view.CompactedRevision}");
-        output.WriteLine($"state hash       {view.Hash}, with every entry applied");
+        output.WriteLine($"state hash       {view.Hash}, with every {(state.Skipped.Count == 0 ? "" : "other ")}entry applied");
         if (state.TornBytes > 0)
         {
             output.WriteLine(
@@ -45,13 +54,45 @@ internal static class RecoveryReport
             output.WriteLine("If another member's directory is not quarantined and its last entry is at least as recent, recover that one instead.");
         }
 
-        WriteDoubts(output, state);
+        if (state.Mismatch is { } mismatch)
+        {
+            output.WriteLine($"This state is not the one that the node had: {mismatch}.");
+            output.WriteLine("Acknowledged writes may be missing from it. Prefer the version that wrote this log, or another member's directory.");
+        }
+
+        if (state.Skipped.Count == 0)
+        {
+            WriteDoubts(output, state);
+        }
+        else
+        {
+            WriteSkipped(output, state);
+        }
+
         output.WriteLine();
         output.WriteLine(
             $"A recovery makes a new cluster in this directory, with all of this and the one member {plan.Name}. Its revision continues from "
-            + $"{view.Revision + plan.RaiseBy}.");
+            + $"{plan.Revision}, and all earlier ones are compacted.");
         output.WriteLine(
-            "Do it only if a majority of the members is lost for good. Never start one of the other members again afterwards: they belong to the old cluster.");
+            $"Do it only if {(state.Skipped.Count == 0 ? "a majority of the members is lost for good" : "no majority can apply that entry")}. Never start one "
+            + "of the other members again afterwards: they belong to the old cluster.");
+    }
+
+    private static void WriteSkipped(TextWriter output, SurvivingState state)
+    {
+        long first = state.Skipped[0].Id.Index;
+        long count = state.Last.Index - first + 1;
+        output.WriteLine($"Given up: entries {first} to {state.Last.Index}, with {Words.Count(state.SkippedRequests, "request")} of clients.");
+        output.WriteLine("If no member could apply the first of them, none was acknowledged. Otherwise any may have been.");
+        foreach (SkippedEntry entry in state.Skipped)
+        {
+            output.WriteLine($"  entry {entry.Id.Index} of term {entry.Id.Term}: {entry.Description}");
+        }
+
+        if (count > state.Skipped.Count)
+        {
+            output.WriteLine($"  and {count - state.Skipped.Count} more");
+        }
     }
 
     private static void WriteDoubts(TextWriter output, SurvivingState state)

@@ -18,12 +18,9 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>Room for the keys of a transaction with the longest value. With it, the command still fits into a log entry.</summary>
     private const int TransactionRoomBytes = 16 << 10;
 
-    private readonly WatchHub _watches = new(host);
+    private readonly WatchHub _watches = new(host, maxStalenessMs: 2L * settings.UpperElectionTimeoutMs);
 
     private LeaseRenewals? _renewals;
-
-    /// <summary>True if this node has had no leader for longer than an election takes.</summary>
-    public bool IsCutOff => Replica.Status is { Leader.IsNone: true } status && host.Clock.NowMs - status.FreshAsOfMs > 2L * settings.UpperElectionTimeoutMs;
 
     private Replica Replica => host.Replica!;
 
@@ -176,7 +173,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         call.Audit?.Write("ok");
         long first = view.WatchableRevision;
-        if (after + 1 < first)
+        if (after < first - 1)
         {
             return (null, new Problem(ProblemType.Compacted,
                 $"The changes before revision {first} have been compacted. Read the present values, then watch from revision {first} or later.")
@@ -198,11 +195,33 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             return ReadOutcome.Refused(refused);
         }
 
-        // So far perhaps only the leader has applied the change: a linearizable read makes this node catch up.
+        // A leader with an older build does not tell this node what to wait for. A linearizable read makes it catch up.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
             new Problem(ProblemType.Timeout, "The settings are changed, but this node could not read them back in time. Ask for them again."));
+    }
+
+    /// <summary>Raises the revision above all that another store can have given out, and compacts all history.</summary>
+    /// <param name="aboveRevision">The last revision that is known of that store.</param>
+    public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCall call, long aboveRevision)
+    {
+        ReadOutcome read = await ReadAsync(call, default);
+        if (read.Problem is not null)
+        {
+            return new ChangeOutcome(default, read.Problem);
+        }
+
+        if (read.View!.Rules < RulesVersion.V2)
+        {
+            return new ChangeOutcome(default, new Problem(ProblemType.NotCaughtUp,
+                "Not every member is known to support this yet. Start or upgrade all members, and try again."));
+        }
+
+        long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        return HistoryFork.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision
+            ? await WriteAsync(call, new BumpRevisionCommand(revision))
+            : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, HistoryFork.TooHigh));
     }
 
     /// <summary>Checks a value's length before the value is there. If this node knows a lower limit than the value needs, it confirms a read and checks

@@ -5,8 +5,11 @@ namespace RaftStore.Server.Settings;
 /// <summary>Reads and writes durations and sizes.</summary>
 internal static class Quantities
 {
+    /// <summary>About 3,000 years. It fits a <see cref="TimeSpan"/>, and can be added to any clock.</summary>
+    private const long MaxDurationMs = 100_000_000_000_000;
+
     /// <summary>Reads <c>^[0-9]+(ms|s|m|h)$</c>.</summary>
-    /// <returns>False if the text is malformed or the milliseconds do not fit a <see cref="long"/>.</returns>
+    /// <returns>False if the text is malformed, or longer than <see cref="MaxDurationMs"/>.</returns>
     public static bool TryParseDuration(ReadOnlySpan<char> text, out long milliseconds)
     {
         int digits = text.IndexOfAnyExceptInRange('0', '9');
@@ -20,7 +23,7 @@ internal static class Quantities
                 "h" => 3_600_000,
                 _ => 0,
             };
-        return TryMultiply(text, digits, unit, out milliseconds);
+        return TryMultiply(text, digits, unit, out milliseconds) && milliseconds <= MaxDurationMs;
     }
 
     /// <summary>Writes a duration as a whole number of the largest possible unit.</summary>

@@ -1,4 +1,6 @@
+using System.Globalization;
 using RaftStore.Kv;
+using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Storage;
 
@@ -34,14 +36,11 @@ public readonly record struct NodeFailure(int ExitCode, string Line)
             Invariant,
             $"A safety rule is broken: {broken.Message}. The node stopped before it could do harm. Copy its data directory before you start it again, and "
                 + $"please report this with the log."),
+        ApplyException failed => new NodeFailure(Invariant, Describe(failed)),
         KvInvariantException broken => new NodeFailure(
             Invariant,
             $"The state in memory is corrupt: {broken.Message}. The node stopped before it could spread. Start it again: it rebuilds its state from its "
                 + $"snapshot and log. If this happens again, check the machine's memory, and please report it with the log."),
-        UnknownCommandException unknown => new NodeFailure(
-            Invariant,
-            $"An entry of the log cannot be applied: {unknown.Message}. Skipping it would make this node differ from the others. If a newer version wrote "
-                + $"it, start that version."),
         OutOfMemoryException => new NodeFailure(
             Invariant,
             "Out of memory. No acknowledged write is lost. The whole store is held in memory: give the process more and start it again. On the other "
@@ -52,4 +51,18 @@ public readonly record struct NodeFailure(int ExitCode, string Line)
             $"Unexpected failure ({exception.GetType().Name}): {exception.Message}. The node stopped because its state can no longer be trusted. "
                 + $"Please report this with the log."),
     };
+
+    private static string Describe(ApplyException failed)
+    {
+        Exception cause = failed.InnerException!;
+        string advice = cause switch
+        {
+            UnknownCommandException => $"{cause.Message}. If a newer version wrote it, start that version.",
+            KvInvariantException or OutOfMemoryException => From(cause).Line,
+            _ => $"{cause.GetType().Name}: {cause.Message.TrimEnd('.')}. This is a bug; please report it with the log.",
+        };
+        return string.Create(CultureInfo.InvariantCulture,
+            $"{failed.Message}: {advice} If the other members work, replace this one. If all stop at this entry, give it up: stop them, run "
+            + $"'raftstore recover --data DIR --before-entry {failed.Entry.Index} --dry-run', and see 'An entry cannot be applied' in docs/operations.md.");
+    }
 }

@@ -88,6 +88,10 @@ internal static partial class StartupLog
         "Memory has recovered: {UsedBytes} of {LimitBytes} bytes are used (term {Term}, applied index {AppliedIndex})")]
     public static partial void MemoryBack(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
 
+    [LoggerMessage(2343, LogLevel.Information,
+        "Rules version {Version} is in force. Builds that lack it can no longer run in this cluster (term {Term}, applied index {AppliedIndex})")]
+    public static partial void RulesRaised(ILogger log, int version, long term, long appliedIndex);
+
     [LoggerMessage(2340, LogLevel.Warning,
         "The store is nearly full: it uses {UsedBytes} bytes of a quota of {LimitBytes}. Then puts are refused. Delete keys and compact, or raise the quota "
         + "with kvctl settings or --quota (applied index {AppliedIndex})")]

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Server.Settings;
@@ -20,6 +21,7 @@ internal sealed class StatusLogger : IDisposable
     private readonly LeaderNews _leaderNews;
     private readonly QuotaAlarm _quota;
     private NodeStatus _seen;
+    private RulesVersion _rules;
 
     /// <summary>Starts polling.</summary>
     /// <param name="replica">The node to watch.</param>
@@ -36,6 +38,7 @@ internal sealed class StatusLogger : IDisposable
         _onRemoved = onRemoved;
         _quota = new QuotaAlarm(log, settings.QuotaBytes);
         _seen = replica.Status;
+        _rules = replica.View?.Rules ?? RulesVersion.V1;
         _leaderNews = new LeaderNews(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)
         {
@@ -68,6 +71,11 @@ internal sealed class StatusLogger : IDisposable
             if (_replica.View is { } view)
             {
                 _quota.Look(view);
+                if (view.Rules > _rules)
+                {
+                    _rules = view.Rules;
+                    StartupLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
+                }
             }
         }
     }

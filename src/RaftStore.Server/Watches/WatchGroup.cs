@@ -9,11 +9,8 @@ namespace RaftStore.Server.Watches;
 /// <param name="after">The group has every later message.</param>
 internal sealed class WatchGroup(WatchQuery query, long after)
 {
-    /// <summary>The most bytes of messages that are kept for a watch that is behind; there is always room for one.</summary>
-    private const long UnreadBytesMax = 1 << 20;
-
-    /// <summary>What a change takes in memory besides its keys and values, roughly.</summary>
-    private const int ChangeBytes = 256;
+    /// <summary>This many bytes of messages are always kept for a watch that is behind, and at least one message. The hub decides about more.</summary>
+    private const long GuaranteedBytes = 1 << 20;
 
     /// <summary>The watches that have read every message. It is also the lock for all fields, because an idle watch must be small.</summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
@@ -27,6 +24,12 @@ internal sealed class WatchGroup(WatchQuery query, long after)
 
     /// <summary>How many watches are in it.</summary>
     public int Members { get; private set; }
+
+    /// <summary>The unread bytes that <see cref="Trim"/> would take away, at least.</summary>
+    public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
+
+    /// <summary>What a message takes in memory, roughly, in bytes.</summary>
+    public static long SizeOf(WatchMessage message) => message.Bytes + ((long)message.Changes.Count * ChangeFeed.ChangeOverheadBytes);
 
     /// <summary>Counts a new watch.</summary>
     public void Join()
@@ -55,12 +58,32 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         {
             (_unread ??= []).Add(message);
             _unreadBytes += SizeOf(message);
-            if (_unreadBytes > UnreadBytesMax)
+            Wake(quietUpTo: message.Revision - 1);
+        }
+    }
+
+    /// <summary>Forgets the oldest messages, down to what is guaranteed. Watches that have not read them continue from history.</summary>
+    public void Trim()
+    {
+        lock (_caughtUp)
+        {
+            int count = 0;
+            for (; _unreadBytes > GuaranteedBytes && count < _unread!.Count - 1; count++)
             {
-                ForgetOldest(_unread);
+                _unreadBytes -= SizeOf(_unread[count]);
+                _after = _unread[count].Revision;
             }
 
-            Wake(quietUpTo: message.Revision - 1);
+            _unread?.RemoveRange(0, count);
+        }
+    }
+
+    /// <summary>Wakes the watches without a message, so that they look at the node's condition.</summary>
+    public void Wake()
+    {
+        lock (_caughtUp)
+        {
+            Wake(quietUpTo: 0);
         }
     }
 
@@ -75,19 +98,28 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>Finds the messages after a watch's revision. The next message will wake that watch.</summary>
-    /// <returns>False if some of them are forgotten. Then nothing wakes the watch.</returns>
-    public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into)
+    /// <summary>Finds the messages after a watch's revision.</summary>
+    /// <param name="hasAll">True if no later message is left. Then the next one will wake that watch.</param>
+    /// <returns>False if some of them are forgotten.</returns>
+    public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, out bool hasAll)
     {
         lock (_caughtUp)
         {
+            hasAll = false;
             if (member.Value.Revision < _after)
             {
                 return false;
             }
 
-            into.AddRange(MessagesAfter(member.Value.Revision));
-            if (member.List is null)
+            ReadOnlySpan<WatchMessage> rest = MessagesAfter(member.Value.Revision);
+            for (long bytes = 0; bytes < GuaranteedBytes && !rest.IsEmpty; rest = rest[1..])
+            {
+                into.Add(rest[0]);
+                bytes += SizeOf(rest[0]);
+            }
+
+            hasAll = rest.IsEmpty;
+            if (hasAll && member.List is null)
             {
                 _caughtUp.AddLast(member);
                 ForgetIfRead();
@@ -105,8 +137,6 @@ internal sealed class WatchGroup(WatchQuery query, long after)
             return after >= _after && (MessagesAfter(after) is not [var next, ..] || next.Revision > upTo);
         }
     }
-
-    private static long SizeOf(WatchMessage message) => message.Bytes + (message.Changes.Count * ChangeBytes);
 
     private ReadOnlySpan<WatchMessage> MessagesAfter(long revision)
     {
@@ -136,18 +166,5 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         {
             (_unread, _unreadBytes, _after) = (null, 0, last.Revision);
         }
-    }
-
-    /// <summary>Frees a quarter of the room at once, so that the list seldom has to move.</summary>
-    private void ForgetOldest(List<WatchMessage> unread)
-    {
-        int count = 0;
-        for (; _unreadBytes > UnreadBytesMax / 4 * 3 && count < unread.Count - 1; count++)
-        {
-            _unreadBytes -= SizeOf(unread[count]);
-            _after = unread[count].Revision;
-        }
-
-        unread.RemoveRange(0, count);
     }
 }

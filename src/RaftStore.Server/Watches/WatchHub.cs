@@ -4,11 +4,26 @@ using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Watches;
 
-/// <summary>Reads each new change of the store while there are watches, and passes it to the groups that watch its key. Any thread may use it.</summary>
-internal sealed class WatchHub(NodeHost host)
+/// <summary>Why a node's watches get no changes.</summary>
+internal enum WatchStall
 {
-    /// <summary>How long it waits for a revision before it checks whether there are still any watches, in milliseconds.</summary>
-    private const int WaitMs = 10_000;
+    /// <summary>They do.</summary>
+    None,
+
+    /// <summary>The node has no leader.</summary>
+    NoLeader,
+
+    /// <summary>It has one, but does not keep up: its disk hangs, or its state is wrong.</summary>
+    Behind,
+}
+
+/// <summary>Reads each new change of the store while there are watches, and passes it to the groups that watch its key. Any thread may use it.</summary>
+/// <param name="host">The node.</param>
+/// <param name="maxStalenessMs">Watches stall once the node's state may be older than this.</param>
+internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
+{
+    /// <summary>How often it checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
+    private const int CheckMs = 500;
 
     /// <summary>How long it waits before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
@@ -26,8 +41,28 @@ internal sealed class WatchHub(NodeHost host)
     private readonly List<WatchGroup> _found = [];
     private readonly Dictionary<WatchGroup, WatchMessage> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
+
+    /// <summary>The groups with more unread messages than they are guaranteed, in the order in which they fell behind.</summary>
+    private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
+
+    /// <summary>How much they may have together, in bytes. So a burst of large values does not send a watch to history, which may be compacted.</summary>
+    private readonly long _maxBacklogBytes = Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 128 << 20);
+
+    /// <summary>At least what they have.</summary>
+    private long _backlogBytes;
+    private long _openRevision;
     private long _seen;
     private bool _isFollowing;
+    private long _nextCheckMs;
+    private WatchStall _suspected;
+    private volatile WatchStall _stall;
+    private volatile int _stalls;
+
+    /// <summary>The node's condition at the last two checks. One is not enough: a node that has just found its leader needs a moment.</summary>
+    public WatchStall Stall => _stall;
+
+    /// <summary>How many checks have found a stall.</summary>
+    public int Stalls => _stalls;
 
     /// <summary>The groups have every change up to this revision.</summary>
     public long Seen => Volatile.Read(ref _seen);
@@ -42,7 +77,8 @@ internal sealed class WatchHub(NodeHost host)
         {
             if (!_isFollowing)
             {
-                _isFollowing = true;
+                (_isFollowing, _suspected, _stall) = (true, WatchStall.None, WatchStall.None);
+                host.Replica!.Changes.SetOpen(true);
                 Volatile.Write(ref _seen, Math.Max(_seen, view.Revision));
                 _ = Task.Run(FollowAsync);
             }
@@ -67,6 +103,7 @@ internal sealed class WatchHub(NodeHost host)
             if (group.Members == 0)
             {
                 _index.Remove(group);
+                _backlogged.Remove(group);
             }
         }
     }
@@ -96,7 +133,7 @@ internal sealed class WatchHub(NodeHost host)
     /// <returns>False if there are no more watches, or the node is stopping.</returns>
     private async Task<bool> FollowOnceAsync(Replica replica)
     {
-        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + WaitMs);
+        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs);
         if (reason is not (RefusalReason.None or RefusalReason.TimedOut))
         {
             await Task.Delay(RetryMs);
@@ -106,60 +143,98 @@ internal sealed class WatchHub(NodeHost host)
         {
             _told.Clear();
             _isFollowing = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
-            if (_isFollowing && reason == RefusalReason.None && replica.View is { } view)
+            if (!_isFollowing)
             {
-                Follow(view);
+                replica.Changes.SetOpen(false);
+                return false;
             }
 
-            return _isFollowing;
+            if (reason == RefusalReason.None && replica.View is { } view)
+            {
+                Follow(view, replica.Changes);
+            }
+
+            CheckStall(replica.Status);
+            return true;
         }
     }
 
-    private void Follow(KvView view)
+    private void CheckStall(NodeStatus status)
     {
-        if (_seen + 1 < view.FirstChange)
-        {
-            // This node has loaded a snapshot, and the history before that is gone.
-            // The groups first: a watch that reads in between must not take the gap for silence.
-            long first = view.FirstChange - 1;
-            _index.ForEach(group => group.Restart(first));
-            Volatile.Write(ref _seen, first);
-        }
-
-        if (_seen >= view.Revision)
+        long nowMs = host.Clock.NowMs;
+        if (nowMs < _nextCheckMs)
         {
             return;
         }
 
-        long revision = 0;
-        foreach (KvItem change in view.ChangesAfter(_seen))
+        _nextCheckMs = nowMs + (CheckMs / 2);
+        bool isFresh = status.Divergence is null && status.FreshAsOfMs >= 0 && nowMs - status.FreshAsOfMs <= maxStalenessMs;
+        WatchStall now = isFresh ? WatchStall.None : status.Leader.IsNone ? WatchStall.NoLeader : WatchStall.Behind;
+        (_stall, _suspected) = (now == _suspected ? now : WatchStall.None, now);
+        if (_stall != WatchStall.None)
         {
-            if (change.ModRevision != revision)
+            _stalls++;
+            _index.ForEach(group => group.Wake());
+        }
+    }
+
+    private void Follow(KvView view, ChangeFeed feed)
+    {
+        (long feedAfter, KvChange[] changes) = feed.Take(view.Revision);
+        if (_seen < feedAfter && _seen + 1 < view.FirstChange)
+        {
+            // This node has loaded a snapshot, and the history before that is gone.
+            // The groups first: a watch that reads in between must not take the gap for silence.
+            long first = Math.Min(view.FirstChange - 1, feedAfter);
+            _index.ForEach(group => group.Restart(first));
+            Volatile.Write(ref _seen, first);
+        }
+
+        if (_seen < feedAfter)
+        {
+            foreach (KvItem change in view.ChangesAfter(_seen).TakeWhile(change => change.ModRevision <= feedAfter))
             {
-                Publish();
-                revision = change.ModRevision;
+                Add(change, view.TryGetReplaced(change, out KvItem previous) ? previous : null);
             }
+        }
 
-            _found.Clear();
-            _index.Find(change.Key.Span, _found);
-            foreach (WatchGroup group in _found)
+        foreach (KvChange change in changes)
+        {
+            if (change.Item is var item && item.ModRevision > _seen)
             {
-                if (!group.Query.Wants(change))
-                {
-                    continue;
-                }
-
-                if (!_open.TryGetValue(group, out WatchMessage? message))
-                {
-                    _open.Add(group, message = new WatchMessage(revision));
-                }
-
-                message.Add(WatchHistory.Describe(view, group.Query, change));
+                Add(item, change.Previous);
             }
         }
 
         Publish();
-        Volatile.Write(ref _seen, view.Revision);
+        Volatile.Write(ref _seen, Math.Max(_seen, view.Revision));
+    }
+
+    /// <summary>Adds the next change to the messages of its groups.</summary>
+    private void Add(in KvItem change, in KvItem? previous)
+    {
+        if (change.ModRevision != _openRevision)
+        {
+            Publish();
+            _openRevision = change.ModRevision;
+        }
+
+        _found.Clear();
+        _index.Find(change.Key.Span, _found);
+        foreach (WatchGroup group in _found)
+        {
+            if (!group.Query.Wants(change))
+            {
+                continue;
+            }
+
+            if (!_open.TryGetValue(group, out WatchMessage? message))
+            {
+                _open.Add(group, message = new WatchMessage(change.ModRevision));
+            }
+
+            message.Add(new WatchedChange(change, group.Query.WantsPrevious ? previous : null));
+        }
     }
 
     private void Publish()
@@ -168,8 +243,37 @@ internal sealed class WatchHub(NodeHost host)
         {
             group.Publish(message);
             _told.Add(group);
+            if (group.ExcessBytes > 0)
+            {
+                _backlogged[group] = true;
+                _backlogBytes += WatchGroup.SizeOf(message);
+            }
         }
 
         _open.Clear();
+        if (_backlogBytes > _maxBacklogBytes)
+        {
+            TrimBacklogs();
+        }
+    }
+
+    /// <summary>Frees a quarter of the budget. The groups that fell behind first lose their messages first.</summary>
+    private void TrimBacklogs()
+    {
+        WatchGroup[] groups = [.. _backlogged.Keys];
+        _backlogged.Clear();
+        _backlogBytes = groups.Sum(group => group.ExcessBytes);
+        foreach (WatchGroup group in groups.Where(group => group.ExcessBytes > 0))
+        {
+            if (_backlogBytes > _maxBacklogBytes / 4 * 3)
+            {
+                _backlogBytes -= group.ExcessBytes;
+                group.Trim();
+            }
+            else
+            {
+                _backlogged[group] = true;
+            }
+        }
     }
 }

@@ -16,6 +16,7 @@ internal sealed class WatchStream : IDisposable
     private readonly IDisposable _place;
     private readonly LinkedListNode<WatchStream> _member;
     private readonly ITimer _timer;
+    private readonly int _stallsAtStart;
     private TaskCompletionSource _woken = NewSignal();
     private AuthView _rules;
     private long _handled;
@@ -37,6 +38,7 @@ internal sealed class WatchStream : IDisposable
         _member = new LinkedListNode<WatchStream>(this);
         _timer = TimeProvider.System.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _group = hub.Join(query, view);
+        _stallsAtStart = hub.Stalls;
         Revision = after;
         _handled = after;
     }
@@ -53,8 +55,16 @@ internal sealed class WatchStream : IDisposable
     /// <summary>If history no longer has what comes next: the first revision from which another watch can begin. Otherwise 0.</summary>
     public long ResumeAt { get; private set; }
 
+    /// <summary>False if it keeps waiting on a node without a leader, as etcd's watches do.</summary>
+    public bool NeedsLeader { get; set; } = true;
+
+    /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
+    /// <remarks>It waits for the hub's next check, so that a client with one endpoint does not reconnect in a busy loop.</remarks>
+    public bool IsStalled => _hub.Stalls != _stallsAtStart && (_hub.Stall == WatchStall.Behind || (_hub.Stall == WatchStall.NoLeader && NeedsLeader));
+
     /// <summary>Waits for changes.</summary>
-    /// <param name="into">Receives the messages. None if there was no change for that long, or if the watch has ended (<see cref="ResumeAt"/>).</param>
+    /// <param name="into">Receives the messages. None if there was no change for that long, or if the watch has ended (<see cref="ResumeAt"/>,
+    /// <see cref="IsStalled"/>).</param>
     /// <param name="patience">How long to wait.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="AccessDeniedException">The caller may no longer read these keys.</exception>
@@ -71,7 +81,7 @@ internal sealed class WatchStream : IDisposable
             }
 
             long leftMs = waitsUntilMs - _host.Clock.NowMs;
-            if (leftMs <= 0)
+            if (leftMs <= 0 || IsStalled)
             {
                 return;
             }
@@ -131,10 +141,10 @@ internal sealed class WatchStream : IDisposable
         // In this order: what is published in between is found now, or wakes this watch.
         retryMs = int.MaxValue;
         long seen = _hub.Seen;
-        if (_group.TryRead(_member, into))
+        if (_group.TryRead(_member, into, out bool hasAll))
         {
             CheckRights(_host.Replica!.View);
-            Revision = Math.Max(Revision, into.Count > 0 ? Math.Max(seen, into[^1].Revision) : seen);
+            Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
             return into.Count > 0;
         }
 
@@ -147,7 +157,7 @@ internal sealed class WatchStream : IDisposable
             return false;
         }
 
-        if (Revision + 1 < view.FirstChange)
+        if (Revision < view.FirstChange - 1)
         {
             ResumeAt = view.WatchableRevision;
             return true;

@@ -43,6 +43,9 @@ internal static class FalseSnapshot
             return null;
         }
 
+        // A node that had this state all along would not have recorded the right hash.
+        files.Delete(CheckpointFile.PathIn(directory.WalPath));
+        files.SyncDirectory(directory.WalPath);
         files.Delete($"{directory.SnapshotPath}/{latest.FileName}");
         SnapshotStore emptied = SnapshotStore.Open(files, directory.SnapshotPath, cluster);
         using SnapshotFileWriter writer = emptied.Create(latest.Metadata);

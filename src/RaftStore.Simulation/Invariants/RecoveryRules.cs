@@ -30,7 +30,8 @@ internal sealed class RecoveryRules(World world)
 
         SimulatedMachine lost = up[_random.Below(up.Length)];
         SimulatedDisk disk = lost.Disk.CopyOfPlatter();
-        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 2), lost.Name, lost.Address, RaiseBy);
+        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 2), lost.Name, lost.Address, lost.Replica!.View!.AppliedIndex + RaiseBy,
+            lost.Replica.View.Revision + RaiseBy);
         for (int cuts = 0; !TryRecover(lost, disk, plan, isCut: cuts < CutsMax); cuts++)
         {
             disk.PowerCut();

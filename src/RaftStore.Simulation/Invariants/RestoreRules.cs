@@ -15,8 +15,9 @@ internal static class RestoreRules
 
     public static void Check(World world, RandomStream random, SimulatedDisk disk, Func<KvStore> load, long term)
     {
-        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 4), "restored", "restored:1", RaiseBy);
-        long revision = load().Current.Revision + RaiseBy;
+        KvView backup = load().Current;
+        long revision = backup.Revision + RaiseBy;
+        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 4), "restored", "restored:1", backup.AppliedIndex + RaiseBy, revision);
         disk.CutPowerAfter(random.Between(1, OperationsMax));
         try
         {

@@ -69,6 +69,12 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             session.Note("check: interrupted; checking what was recorded so far");
         }
 
+        if (load.IsFull)
+        {
+            troubles.Add(string.Create(CultureInfo.InvariantCulture,
+                $"ended after {drivenUs / UnitsPerSecond} s: a run holds at most {options.MaxOperations} operations. For a longer run, lower --rate"));
+        }
+
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
         var aftermath = new Aftermath(session.Io.Error, connections);
         StateComparison states = await aftermath.RunAsync(workers[0], options.Keys, wasInterrupted ? Aftermath.InterruptedTimeMax : Aftermath.TimeMax,
@@ -109,11 +115,12 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     private async Task<long> DriveAsync(
         CheckLoad load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
     {
-        long drivenUs;
+        long drivenUs = 0;
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.GivenUp);
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var faultsOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var finished = new CancellationTokenSource();
+        load.OnFull = enough.Cancel;
         _clock.Start();
         Task progress = ShowProgressAsync(load, faults, finished.Token);
         Task driving = Task.WhenAll(workers.Select(worker => Task.Run(() => worker.RunAsync(over.Token), CancellationToken.None)));
@@ -122,15 +129,17 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         try
         {
             await CheckLoad.PassAsync(options.Duration, enough.Token);
+            drivenUs = NodeConnection.NowUs(_clock);
         }
         finally
         {
             // Faults end first, so that the clients also see the cluster recover.
             await faultsOver.CancelAsync();
             await hurting;
-            drivenUs = NodeConnection.NowUs(_clock);
+            drivenUs = load.IsFull ? drivenUs : NodeConnection.NowUs(_clock);
             await over.CancelAsync();
             await Task.WhenAll(driving, coordinating);
+            load.OnFull = null;
             await finished.CancelAsync();
             await progress;
         }

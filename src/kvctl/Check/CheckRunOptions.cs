@@ -29,7 +29,7 @@ internal enum FaultKind
 internal sealed record CheckRunOptions
 {
     /// <summary>The most operations of a run. The history is kept in memory, with about 300 bytes each.</summary>
-    public const int OperationsMax = 4_000_000;
+    public int MaxOperations { get; init; } = 4_000_000;
 
     /// <summary>How long the clients run.</summary>
     public required TimeSpan Duration { get; init; }

@@ -136,6 +136,12 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
     /// <summary>The end of the range of registers.</summary>
     public string RegistersEnd { get; } = options.Prefix + "r0";
 
+    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/>, and nothing more is sent.</summary>
+    public bool IsFull => Volatile.Read(ref _turns) > options.MaxOperations;
+
+    /// <summary>Called when it <see cref="IsFull"/>; perhaps more than once.</summary>
+    public Action? OnFull { get; set; }
+
     /// <summary>The number of answered operations so far.</summary>
     public long Done => Volatile.Read(ref _done);
 
@@ -174,7 +180,12 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
             await PassAsync(TimeSpan.FromMicroseconds(earlyUs), stop);
         }
 
-        return turn <= CheckRunOptions.OperationsMax && !stop.IsCancellationRequested;
+        if (turn > options.MaxOperations)
+        {
+            OnFull?.Invoke();
+        }
+
+        return turn <= options.MaxOperations && !stop.IsCancellationRequested;
     }
 
     public string NextMember() => Member(Interlocked.Increment(ref _members) - 1);

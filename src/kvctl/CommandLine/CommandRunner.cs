@@ -107,7 +107,7 @@ internal static class CommandRunner
     {
         var root = new RootCommand("Reads, writes and manages a RaftStore cluster.\n\n"
             + "Exit codes: 0 ok, 1 not found, 2 wrong usage, 3 condition failed, 4 unavailable and not applied, 5 a write may have been applied, "
-            + "6 a check failed");
+            + "6 a check failed, 7 not logged in or not permitted");
         root.Directives.Clear();
         options.AddTo(root);
         root.Subcommands.Add(PutCommand.Create(options, io));

@@ -40,7 +40,7 @@ internal static class EtcdImportCommand
             background = Task.WhenAll(feed.RunAsync(end.Token), renewing);
             try
             {
-                await import.CopyAsync(feed, options.DeletesOthers, copying.Token);
+                await import.CopyAsync(feed, first.Header.Revision, options.DeletesOthers, copying.Token);
                 if (!options.IsOnce)
                 {
                     session.Note($"copied {Words.Count(import.Copied, "key")} and {Words.Count(leases.Count, "lease")}; following the changes. Stop the "
@@ -68,7 +68,7 @@ internal static class EtcdImportCommand
         catch (EtcdException e)
         {
             session.Note($"import: {e.Message}");
-            return e.Code == Grpc.Core.StatusCode.InvalidArgument ? ExitCode.Usage : ExitCode.Unavailable;
+            return e.IsDenied ? ExitCode.Denied : e.Code == Grpc.Core.StatusCode.InvalidArgument ? ExitCode.Usage : ExitCode.Unavailable;
         }
         finally
         {

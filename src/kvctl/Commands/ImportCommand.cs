@@ -37,7 +37,8 @@ internal static class ImportCommand
         var command = new Command(
             "import",
             "Writes the keys and values of a file, up to 100 keys at once. Each line is a JSON object with \"key\" and \"value\", and \"encoding\": utf8 for "
-            + "plain strings, or base64. Existing keys are replaced; others stay. If it stops halfway, run it again.")
+            + "plain strings, or base64. Existing keys are replaced; others stay. If it stops halfway, run it again. An import into a new cluster, and "
+            + "every import from etcd, first raises the revision and compacts all history, so that clients who move read everything again.")
         { file, etcd, prefix, once, delete };
         CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
         {
@@ -92,6 +93,11 @@ internal static class ImportCommand
                     bytes = 0;
                 }
 
+                if (written == 0 && batch.Count == 0)
+                {
+                    await BumpIfNewAsync(session, key, cancellationToken);
+                }
+
                 batch.Add(key, value);
                 bytes += key.Length + value.Length;
                 if (Environment.TickCount64 >= shownUntil)
@@ -119,6 +125,24 @@ internal static class ImportCommand
 
         session.Print(session.IsJson ? Json.Write(json => json.WriteNumber("imported", written)) + "\n" : $"imported {Words.Count(written, "key")}\n");
         return ExitCode.Ok;
+    }
+
+    /// <summary>A store that was never written takes the place of the file's source. One with data keeps its history.</summary>
+    /// <param name="key">A key that the caller is about to write.</param>
+    private static async Task BumpIfNewAsync(Session session, byte[] key, CancellationToken cancellationToken)
+    {
+        try
+        {
+            Transaction read = new() { Success = { Operation.Get(key) } };
+            if ((await session.Client.TransactAsync(read, cancellationToken)).Revision == 1)
+            {
+                await session.Client.BumpRevisionAsync(aboveRevision: 0, cancellationToken);
+            }
+        }
+        catch (RaftStoreException refused) when (refused.Status is 403 or 404)
+        {
+            session.Note("the revision could not be raised, which needs the permission 'settings'. Restart any clients that move here from another store");
+        }
     }
 
     private static async Task<int> WriteAsync(RaftStoreClient client, SortedDictionary<byte[], byte[]> batch, CancellationToken cancellationToken)

@@ -38,10 +38,12 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     public long Copied => Volatile.Read(ref _copied);
 
     /// <summary>Copies every key.</summary>
-    public async Task CopyAsync(ChangeFeed feed, bool deletesOthers, CancellationToken cancellationToken)
+    /// <param name="sourceRevision">The old store's revision. The copies get revisions far above it.</param>
+    public async Task CopyAsync(ChangeFeed feed, long sourceRevision, bool deletesOthers, CancellationToken cancellationToken)
     {
         List<KeyValue> keys = await ListAsync(source, cancellationToken);
         await DeleteOthersAsync(keys, deletesOthers, cancellationToken);
+        await BumpRevisionAsync(sourceRevision, cancellationToken);
         session.Note($"copying {Words.Count(keys.Count, "key")}");
         keys.Sort((left, right) =>
             left.CreateRevision.CompareTo(right.CreateRevision) is var order and not 0 ? order : left.Key.Span.SequenceCompareTo(right.Key.Span));
@@ -105,6 +107,21 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         }
 
         return different;
+    }
+
+    /// <summary>Clients remember the old store's revisions. Once those are compacted here, they read everything again by themselves.</summary>
+    private async Task BumpRevisionAsync(long sourceRevision, CancellationToken cancellationToken)
+    {
+        try
+        {
+            long revision = await session.Client.BumpRevisionAsync(sourceRevision, cancellationToken);
+            session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
+        }
+        catch (Client.RaftStoreException unsupported) when (unsupported.Status == 404)
+        {
+            session.Note($"{target.Name} cannot raise its revision above {sourceRevision}. Restart every program that remembers revisions after the move, "
+                + "or restore the copy with etcdutl snapshot restore --bump-revision N --mark-compacted");
+        }
     }
 
     private async Task CopyAsync(List<ReadOnlyMemory<byte>> keys, CancellationToken cancellationToken)

@@ -14,12 +14,14 @@ namespace RaftStore.Kvctl.Snapshots;
 /// <param name="Data">The data directory.</param>
 /// <param name="Name">The only member.</param>
 /// <param name="Peer">Where later members reach it.</param>
-/// <param name="RaiseBy">How far to raise the revision; null for the default.</param>
-internal sealed record RestoreTarget(string Data, string Name, string Peer, long? RaiseBy);
+/// <param name="Bump">How far to raise the revision; null for the default.</param>
+internal sealed record RestoreTarget(string Data, string Name, string Peer, long? Bump);
 
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
 {
+    public const string BumpHelp = NewCluster.BumpHelp;
+
     public static int Inspect(Session session, string file) => WithFile(session, file, kept =>
     {
         if (EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file))
@@ -34,15 +36,17 @@ internal static class SnapshotFiles
 
     public static int Restore(Session session, string file, RestoreTarget target)
     {
-        NewCluster plan = Plan(target);
+        Check(target);
         return WithFile(session, file, kept =>
         {
+            long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+            NewCluster plan = NewCluster.Draw(target.Name, target.Peer, (kept.Metadata.LastIncluded.Index, kept.Facts.Revision), nowMs, target.Bump)
+                ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
             PosixFileSystem files = new();
             try
             {
-                long revision = plan.Write(files, target.Data, KeptSnapshot.Load(files, file), kept.Metadata.LastIncluded.Term);
-                session.Print(session.IsJson
-                    ? Json.Write(json => WriteRestored(json, plan, target, kept, revision)) + "\n" : Restored(plan, target, kept, revision));
+                plan.Write(files, target.Data, KeptSnapshot.Load(files, file), kept.Metadata.LastIncluded.Term);
+                session.Print(session.IsJson ? Json.Write(json => WriteRestored(json, plan, target, kept)) + "\n" : Restored(plan, target, kept));
                 return ExitCode.Ok;
             }
             catch (DataDirectoryException refusal) when (refusal.Path != file)
@@ -110,7 +114,7 @@ internal static class SnapshotFiles
         }
     }
 
-    private static NewCluster Plan(RestoreTarget target)
+    private static void Check(RestoreTarget target)
     {
         if (!NodeName.IsValid(target.Name))
         {
@@ -124,11 +128,10 @@ internal static class SnapshotFiles
             throw new UsageException($"--peer '{target.Peer}' is not HOST:PORT");
         }
 
-        long raiseBy = target.RaiseBy ?? NewCluster.RaiseByDefault;
-        return raiseBy is >= 0 and <= NewCluster.RaiseByMax
-            ? NewCluster.Draw(target.Name, target.Peer, raiseBy)
-            : throw new UsageException(string.Create(CultureInfo.InvariantCulture,
-                $"--bump-revision must be from 0 to {NewCluster.RaiseByMax}, not {raiseBy}"));
+        if (target.Bump < 0)
+        {
+            throw new UsageException(string.Create(CultureInfo.InvariantCulture, $"--bump-revision must be 0 or more, not {target.Bump}"));
+        }
     }
 
     private static string Text(KeptSnapshot kept)
@@ -155,19 +158,20 @@ internal static class SnapshotFiles
         return text.Append("every checksum matches\n").ToString();
     }
 
-    private static string Restored(NewCluster plan, RestoreTarget target, KeptSnapshot kept, long revision) => string.Create(CultureInfo.InvariantCulture, $"""
+    private static string Restored(NewCluster plan, RestoreTarget target, KeptSnapshot kept) => string.Create(CultureInfo.InvariantCulture, $"""
         restored revision {kept.Facts.Revision} of cluster {kept.Cluster}: {Words.Count(kept.Facts.Keys, "key")}
-        new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {revision}
-        start it:  raftstore --name {plan.Name} --data {target.Data} --peer-listen {plan.PeerAddress}
+        new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
+        all earlier revisions are compacted, so clients that remember one read the store again
+        start it:  {plan.StartCommand(target.Data)}
 
         """);
 
-    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, KeptSnapshot kept, long revision)
+    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, KeptSnapshot kept)
     {
         json.WriteString("clusterId", plan.Cluster.ToString());
         json.WriteString("name", plan.Name);
         json.WriteString("data", target.Data);
-        json.WriteNumber("revision", revision);
+        json.WriteNumber("revision", plan.Revision);
         json.WriteString("fromClusterId", kept.Cluster.ToString());
         json.WriteNumber("fromRevision", kept.Facts.Revision);
         json.WriteNumber("keys", kept.Facts.Keys);

@@ -22,27 +22,28 @@ public sealed class ImportCommandTests
         Shell.Ran exported = await Shell.RunAsync(source, "export", "");
         Assert.Equal((0, Lines), (exported.Code, exported.Text));
 
-        using var target = new ScriptedServer(_ => Reply.Json(200, """{"succeeded":true,"revision":2,"responses":[{"put":{"version":1}},{"put":{"version":1}}]}"""));
+        using var target = new ScriptedServer(
+            request => AsUsedStore(request, """{"succeeded":true,"revision":3,"responses":[{"put":{"version":1}},{"put":{"version":1}}]}"""));
         Shell.Ran imported = await Shell.RunAsync(
             ["import", "-", "--endpoints", target.Endpoint.ToString()], Encoding.UTF8.GetBytes(exported.Text), isTerminal: false, _ => null);
 
         Assert.Equal((0, "imported 2 keys\n"), (imported.Code, imported.Text));
         Assert.Equal(
             """{"compare":[],"success":[{"put":{"key":"YQ==","value":"MQo=","prev":false}},{"put":{"key":"/w==","value":"AA==","prev":false}}],"failure":[]}""",
-            Assert.Single(target.Requests).BodyText);
+            Assert.Single(target.Requests.Skip(1)).BodyText);
     }
 
     [Fact]
     public async Task Import_SameKeyTwice_WritesBothInOrder()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":2,"version":1}"""));
+        using var server = new ScriptedServer(request => AsUsedStore(request, """{"revision":3,"version":1}"""));
 
         Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()],
             """{"key":"a","value":"1","encoding":"utf8"}{"key":"a","value":"2","encoding":"utf8"}""".Replace("}{", "}\n{", StringComparison.Ordinal)
             .Select(character => (byte)character).ToArray(), isTerminal: false, _ => null);
 
         Assert.Equal((0, "imported 2 keys\n"), (ran.Code, ran.Text));
-        Assert.Equal(["1", "2"], server.Requests.Select(request => request.BodyText));
+        Assert.Equal(["1", "2"], server.Requests.Skip(1).Select(request => request.BodyText));
     }
 
     [Fact]
@@ -65,4 +66,8 @@ public sealed class ImportCommandTests
         Assert.Contains("lease", ran.Text, StringComparison.Ordinal);
         Assert.Contains("complete", (await Shell.RunAsync(["completion", "bash"], [], isTerminal: false, _ => null)).Text, StringComparison.Ordinal);
     }
+
+    /// <summary>An import first reads the revision.</summary>
+    private static Reply AsUsedStore(ScriptedRequest request, string response) => Reply.Json(200,
+        request.BodyText.Contains("get", StringComparison.Ordinal) ? """{"succeeded":true,"revision":2,"responses":[{"get":{"items":[]}}]}""" : response);
 }

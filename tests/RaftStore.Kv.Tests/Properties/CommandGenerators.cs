@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using CsCheck;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 
@@ -118,6 +117,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
 
     private Gen<byte[]> Administration => Gen.OneOf(
         Positive.Select(CompactCommand.Encode),
+        Gen.OneOf(1, 6, BumpRevisionCommand.MaxRevision).Select(revision => Encode(new BumpRevisionCommand(revision))),
         Gen.Select(Gen.OneOf([.. KvSetting.All]), Gen.Int[0, 2],
             (setting, end) => SettingsCommand.Encode([new KvSettingChange(setting, end == 2 ? setting.Most : setting.Least + end)])),
         Gen.Select(Gen.Long[0, 2], Gen.Bool, Record.Array[0, 4], Record.Array[0, 1],
@@ -168,7 +168,8 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         new AuthAccount($"user{number}", IsToken: false, number, "", 0, 0, [$"role{number}"]),
     ];
 
-    private static byte[] EncodeTransaction(KvCompare[] compares, byte[][][] success, byte[][][] failure)
+    /// <summary>Encodes a transaction of encoded operations, which come in runs.</summary>
+    internal static byte[] EncodeTransaction(KvCompare[] compares, byte[][][] success, byte[][][] failure)
     {
         List<byte> command = [.. Encode(new KvTransaction(compares, new KvOperations(), new KvOperations()))];
         foreach (byte[] operation in success.Concat(failure).SelectMany(run => run))

@@ -55,7 +55,8 @@ public sealed class StepFuzzTests
                 taken += victim.Replica.Receive(from, channel, frame) is null ? 1 : 0;
                 cluster.Run(random.Next(3) * 10);
             }
-            catch (Exception exception) when (exception is RaftInvariantException or LostEntriesException or UnknownCommandException)
+            catch (Exception exception) when (exception is RaftInvariantException or LostEntriesException
+                or ApplyException { InnerException: UnknownCommandException })
             {
                 return (taken, true);
             }

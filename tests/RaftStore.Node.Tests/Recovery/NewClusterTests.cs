@@ -11,12 +11,12 @@ public sealed class NewClusterTests
     private const string Path = "restored";
 
     [Fact]
-    public void NewCluster_Written_StartsWithOneMemberAndItsHistory()
+    public void NewCluster_Written_StartsWithOneMemberAndNoHistory()
     {
         MemoryFileSystem disk = new();
-        NewCluster plan = new(new ClusterId(77), "r1", "127.0.0.1:7500", RaiseBy: 1000);
+        NewCluster plan = new(new ClusterId(77), "r1", "127.0.0.1:7500", Index: 1020, Revision: 1021);
 
-        long revision = plan.Write(disk, Path, Store(20), term: 5);
+        plan.Write(disk, Path, Store(20), term: 5);
 
         using DataDirectory directory = DataDirectory.Open(disk, Path);
         NodeIdentity identity = directory.Identity!;
@@ -24,34 +24,44 @@ public sealed class NewClusterTests
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, new WalOptions(), nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
         KvView view = recovered.Start.Store.Current;
-        Assert.Equal((1021L, 1021L, 1020L), (revision, view.Revision, view.AppliedIndex));
+        Assert.Equal((1021L, 1021L, 1020L), (view.CompactedRevision, view.Revision, view.AppliedIndex));
         Assert.Equal(new EntryId(1020, 5), recovered.Start.Initial.Base);
         Assert.Equal(5, recovered.Found.HardState.Term);
         Assert.Empty(recovered.Start.Initial.Batches);
-        foreach ((long at, string value) in new[] { (8L, "7"), (21L, "20"), (500L, "20"), (1021L, "20") })
-        {
-            Assert.True(view.TryGet("a"u8, at, out KvItem item));
-            Assert.Equal(value, Encoding.UTF8.GetString(item.Value.Span));
-        }
+        Assert.True(view.TryGet("a"u8, 1021, out KvItem item));
+        Assert.Equal(("20", 21L), (Encoding.UTF8.GetString(item.Value.Span), item.ModRevision));
     }
 
     [Fact]
-    public void NewCluster_WithoutRaising_KeepsTheRevision()
+    public void Above_ForksOfOneBackup_ContinueAboveEachOther()
     {
-        MemoryFileSystem disk = new();
+        DateTimeOffset first = new(2026, 12, 1, 0, 0, 0, TimeSpan.Zero);
+        long once = HistoryFork.Above(2, first.ToUnixTimeMilliseconds())!.Value;
 
-        Assert.Equal(4, new NewCluster(new ClusterId(77), "r1", "127.0.0.1:7500", RaiseBy: 0).Write(disk, Path, Store(3), term: 1));
+        // A minute at 100,000 writes a second.
+        Assert.True(HistoryFork.Above(2, first.AddMinutes(1).ToUnixTimeMilliseconds()) > once + 6_000_000);
+        Assert.Equal(once + 1_000_000_000, HistoryFork.Above(once, first.ToUnixTimeMilliseconds()));
+        Assert.Equal(1_000_000_002, HistoryFork.Above(2, unixTimeMs: 0));
+        Assert.True(HistoryFork.Above(2, first.AddYears(13).ToUnixTimeMilliseconds()) < 100_000_000_000_000);
     }
+
+    [Theory]
+    [InlineData(2, 0L, 2L)]
+    [InlineData(2, 5L, 7L)]
+    [InlineData(2, long.MaxValue, null)]
+    [InlineData(long.MaxValue, null, null)]
+    public void Above_Bump_IsExactOrRefused(long last, long? bump, long? expected)
+        => Assert.Equal(expected, HistoryFork.Above(last, unixTimeMs: 0, bump));
 
     [Fact]
     public void NewCluster_DirectoryOfANode_IsRefused()
     {
         MemoryFileSystem disk = new();
-        NewCluster plan = NewCluster.Draw("r1", "127.0.0.1:7500");
+        NewCluster plan = NewCluster.Draw("r1", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!;
         plan.Write(disk, Path, Store(3), term: 1);
 
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
-            () => NewCluster.Draw("r2", "127.0.0.1:7500").Write(disk, Path, Store(3), term: 1));
+            () => NewCluster.Draw("r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!.Write(disk, Path, Store(3), term: 1));
 
         Assert.Contains("r1", refusal.Message, StringComparison.Ordinal);
         Assert.NotEqual(ClusterId.None, plan.Cluster);

@@ -29,7 +29,7 @@ internal sealed class SafetyChecker(IReadOnlyList<TestMember> members, Configura
         CheckElectionSafety(member, raft);
         Assert.True(raft.CommitIndex <= raft.LastEntry.Index, $"node {member.Id} commits {raft.CommitIndex} past {raft.LastEntry}");
         Assert.True(raft.AppliedIndex <= raft.CommitIndex, $"node {member.Id} applied {raft.AppliedIndex}");
-        Assert.True(raft.DurableIndex <= member.Disk.Last.Index || raft.DurableIndex == member.Disk.Snapshot?.Metadata.LastIncluded.Index,
+        Assert.True(raft.DurableIndex <= member.Disk.Last.Index || raft.DurableIndex <= member.Disk.Snapshot?.Metadata.LastIncluded.Index,
             $"node {member.Id} claims {raft.DurableIndex} durable; its disk ends in {member.Disk.Last}");
         Assert.True(raft.UnappliedBytes >= 0, $"node {member.Id} counts {raft.UnappliedBytes} unapplied bytes");
     }

@@ -186,7 +186,7 @@ public sealed class AgreementTests
         cluster.Run(10_000);
         Assert.InRange(cluster.MessagesSent - before, 380, 420);
 
-        // Busy: about one message and one answer per follower and proposal, plus the heartbeats.
+        // Lone proposals: a message, an answer and the commit index for each follower, plus the heartbeats.
         before = cluster.MessagesSent;
         for (int i = 0; i < 100; i++)
         {
@@ -194,7 +194,7 @@ public sealed class AgreementTests
             cluster.Run(5);
         }
 
-        Assert.InRange(cluster.MessagesSent - before, 300, 450);
+        Assert.InRange(cluster.MessagesSent - before, 300, 650);
     }
 
     // Catalogue 12: a non-member is ignored, whatever it says.

@@ -353,7 +353,7 @@ public sealed class ReplicationTests
         node.Raft.Persisted(write.Token);
         node.Raft.Step(new AppendEntriesResponse(Node(2), Node(1), 1, true, 1, 3, EntryId.Zero));
 
-        Assert.True(node.Raft.TakeReady().IsEmpty);
+        Assert.All(node.Raft.TakeReady().Messages, message => Assert.Equal(Heartbeat.OfCommit(Node(1), message.To, 1, 3), message));
         Assert.Equal((3L, 1L), (node.Raft.CommitIndex, node.Raft.AppliedIndex));
         EntryBatch first = node.Raft.NextToApply(1)!;
         node.Raft.Step(new HeartbeatResponse(Node(3), Node(1), 1, 0, 0, 1));
@@ -364,6 +364,27 @@ public sealed class ReplicationTests
         node.Raft.Applied(3);
         Assert.Equal((3L, 0L), (node.Raft.AppliedIndex, node.Raft.UnappliedBytes));
         Assert.Throws<RaftInvariantException>(() => node.Raft.Applied(3));
+    }
+
+    [Fact]
+    public void Commit_WhileEntriesFollow_RidesOnThemAndIsAnnouncedAfterTheLast()
+    {
+        Driver node = new Driver().Elected();
+        node.Raft.Propose([new byte[1]]);
+        node.Raft.Persisted(node.Raft.TakeReady().Persist!.Token);
+        for (long index = 2; index < 10; index++)
+        {
+            node.Raft.Step(new AppendEntriesResponse(Node(2), Node(1), 1, true, index - 1, index, EntryId.Zero));
+            node.Raft.Propose([new byte[1]]);
+            Ready ready = node.Raft.TakeReady();
+            Assert.Equal(index, Assert.IsType<AppendEntries>(Assert.Single(ready.Messages, message => message.To == Node(2))).LeaderCommit);
+            node.Raft.Persisted(ready.Persist!.Token);
+        }
+
+        node.Raft.Step(new AppendEntriesResponse(Node(2), Node(1), 1, true, 9, 10, EntryId.Zero));
+
+        Assert.Contains(Heartbeat.OfCommit(Node(1), Node(2), 1, 10), node.Raft.TakeReady().Messages);
+        Assert.True(node.Raft.TakeReady().IsEmpty);
     }
 
     private static RaftOptions With(int inflightMessages = 64, long inflightBytes = 8 << 20, int appendBytes = 256 << 10, long unappliedBytes = 64 << 20)

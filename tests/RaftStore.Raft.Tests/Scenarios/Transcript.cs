@@ -63,6 +63,7 @@ internal static class Transcript
             + $"{append.LeaderCommit}",
         AppendEntriesResponse { Success: true } response => $"AppendEntriesResponse term {response.Term}, match {response.MatchIndex}",
         AppendEntriesResponse response => $"AppendEntriesResponse term {response.Term}, refused after {response.PrevLogIndex}, hint {response.Hint}",
+        Heartbeat { ReadRound: 0 } notice => $"Heartbeat term {notice.Term}, commit {notice.CommitAtEcho}, no round",
         Heartbeat heartbeat => $"Heartbeat term {heartbeat.Term}, commit {heartbeat.LeaderCommit}, round {heartbeat.ReadRound}",
         HeartbeatResponse response => $"HeartbeatResponse term {response.Term}, round {response.ReadRound}, applied {response.AppliedIndex}",
         ReadIndexRequest request => $"ReadIndexRequest term {request.Term}, read {request.Id.Value}",

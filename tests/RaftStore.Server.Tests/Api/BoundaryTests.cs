@@ -137,7 +137,7 @@ public sealed class BoundaryTests
 
             string[] files = [.. Directory.EnumerateFileSystemEntries(parent.FullName, "*", SearchOption.AllDirectories)
                 .Select(path => Path.GetRelativePath(parent.FullName, path))];
-            const string Own = @"LOCK|identity\.json|wal|snapshots|wal/(durable|hardstate|spare\.tmp|[0-9a-f]{16}\.wal)"
+            const string Own = @"LOCK|identity\.json|wal|snapshots|wal/(checkpoint|durable|hardstate|spare\.tmp|[0-9a-f]{16}\.wal)"
                 + @"|snapshots/[0-9a-f]{16}-[0-9a-f]{16}\.snap(\.tmp)?";
             Assert.All(files, file => Assert.Matches($"^node(/({Own}))?$", file));
         }

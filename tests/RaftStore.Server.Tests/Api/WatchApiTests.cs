@@ -185,8 +185,8 @@ public sealed class WatchApiTests(OneNode node)
 [Trait("Speed", "Slow")]
 public sealed class WatchCompactionTests
 {
-    private const int Writes = 100;
-    private const int ValueBytes = 500_000;
+    private const int Writes = 160;
+    private const int ValueBytes = 1 << 20;
 
     [Fact]
     public async Task Watch_ReaderTooSlow_EndsAndSaysWhereToResume()

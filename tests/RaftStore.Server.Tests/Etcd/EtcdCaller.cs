@@ -6,11 +6,19 @@ using RaftStore.Etcd;
 namespace RaftStore.Server.Tests.Etcd;
 
 /// <summary>Calls a node over gRPC, as etcd's clients do.</summary>
-internal sealed class EtcdCaller(Uri address) : IDisposable
+/// <param name="address">The node.</param>
+/// <param name="sharesOneConnection">True to wait for a free stream, as the Go client does, instead of opening another connection.</param>
+internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false) : IDisposable
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
-    private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { MaxReceiveMessageSize = null });
+    private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
+    {
+        MaxReceiveMessageSize = null,
+        HttpHandler = new SocketsHttpHandler { EnableMultipleHttp2Connections = !sharesOneConnection },
+        DisposeHttpClient = true,
+    });
+
     private readonly CancellationTokenSource _deadline = new(Deadline);
 
     public static ReadOnlyMemory<byte> Bytes(string text) => Encoding.UTF8.GetBytes(text);

@@ -51,4 +51,41 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable
         Assert.True((await second).Leader!.Rev > first.Leader!.Rev);
         Assert.Equal("two", Text((await _etcd.CallAsync(EtcdMethods.Leader, new LeaderRequest { Name = name })).Kv!.Value));
     }
+
+    // Defect: 256 waiting calls filled the connection, and no Unlock got in.
+    [Fact]
+    public async Task Lock_HundredsOfCallersOnOneConnection_AllGetTheirTurn()
+    {
+        using EtcdCaller shared = new(node.BaseAddress, sharesOneConnection: true);
+        ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
+        LockResponse first = await shared.CallAsync(EtcdMethods.Lock, new LockRequest { Name = name });
+        int holders = 0;
+        Task all = Task.WhenAll(Enumerable.Range(0, 400).Select(async _ =>
+        {
+            LockResponse held = await shared.CallAsync(EtcdMethods.Lock, new LockRequest { Name = name });
+            Assert.Equal(1, Interlocked.Increment(ref holders));
+            await shared.PutAsync("turn", "");
+            Interlocked.Decrement(ref holders);
+            await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
+        }));
+        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 401, "all wait");
+
+        await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
+
+        await all;
+    }
+
+    [Fact]
+    public async Task Lock_KeyOfAWaiterIsDeleted_EndsItsWait()
+    {
+        ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
+        await _etcd.CallAsync(EtcdMethods.Lock, new LockRequest { Name = name });
+        long lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id;
+        Task<(StatusCode, string Message)> waiting = _etcd.RefusalAsync(EtcdMethods.Lock, new LockRequest { Name = name, Lease = lease });
+        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 2, "it waits");
+
+        await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
+
+        Assert.Equal("mutex: session is expired", (await waiting).Message);
+    }
 }

@@ -18,7 +18,7 @@ namespace RaftStore.Server.Tests.Fuzzing;
 
 /// <summary>No request gets a 500. Each part of a valid request is replaced in turn by every extreme value, on every route of both APIs.</summary>
 [Trait("Speed", "Slow")]
-public sealed partial class ExtremeRequestTests : IAsyncLifetime
+public sealed partial class ExtremeRequestTests : IAsyncLifetime, IDisposable
 {
     /// <summary>Watches and locks wait. They are abandoned after this time, which can hide a failure but not cause one.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(400);
@@ -60,6 +60,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         ["/v1/leases"] = """{"ttl":"1h","id":"7"}""",
         ["/v1/locks/{**name}"] = """{"ttl":"1s","wait":"1ms","owner":"a"}""",
         ["/v1/compact"] = """{"revision":2}""",
+        ["/v1/revision/bump"] = """{"above":2}""",
         ["/v1/cluster/settings"] = """{"quotaBytes":8589934592,"historyAge":"10m"}""",
         ["/v1/cluster/members"] = """{"name":"x","peer":"127.0.0.1:1","client":"http://127.0.0.1:2","promote":false}""",
         ["/v1/cluster/members/{member}"] = """{"peer":"127.0.0.1:1","client":"http://127.0.0.1:2"}""",
@@ -83,6 +84,8 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     }
 
     public async Task DisposeAsync() => await _server.DisposeAsync();
+
+    public void Dispose() => _failures.Dispose();
 
     [Fact]
     public async Task OwnApi_ExtremeRequests_NeverFailInside()

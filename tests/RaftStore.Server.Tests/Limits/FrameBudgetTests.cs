@@ -11,9 +11,11 @@ public sealed class FrameBudgetTests
 {
     private const byte Data = 0, Headers = 1, Priority = 2, Reset = 3, Settings = 4, Ping = 6, WindowUpdate = 8, Continuation = 9, Unknown = 99;
 
+    private const int MaxStreams = 2048;
+
     private static readonly byte[] Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
 
-    private readonly FrameBudget _budget = new();
+    private readonly FrameBudget _budget = new(MaxStreams);
 
     public FrameBudgetTests() => Take(Preface);
 
@@ -48,7 +50,16 @@ public sealed class FrameBudgetTests
             }
         }
 
-        Assert.InRange(count, FrameBudget.WastePerSecond - 1, FrameBudget.WastePerSecond);
+        Assert.Equal(FrameBudget.WastePerSecond + (isReset ? 0 : MaxStreams), count);
+    }
+
+    [Fact]
+    public void GrpcClient_CancelsEveryCallAtOnce_IsNotLimited()
+    {
+        _budget.NoteGrpcCall();
+
+        Assert.True(Take(Many(50_000, stream => [.. Frame(Headers, stream, 20), .. Frame(Data, stream, 30), .. Frame(Reset, stream, 4)])));
+        Assert.False(Take(Many(FrameBudget.WastePerSecond + 1, _ => Frame(Settings, 0, 6))));
     }
 
     [Fact]

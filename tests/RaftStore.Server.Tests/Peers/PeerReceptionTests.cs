@@ -9,7 +9,7 @@ namespace RaftStore.Server.Tests.Peers;
 /// <summary>What strangers and damaged peers can do on the peer port: nothing.</summary>
 public sealed class PeerReceptionTests
 {
-    private static readonly PeerLimits Hasty = PeerNodeHarness.Limits with { HandshakeTimeoutMs = 200 };
+    private static readonly PeerLimits Hasty = PeerNodeHarness.Limits with { HelloTimeoutMs = 200 };
 
     [Fact]
     public void Port_HelloOfAMember_IsAcceptedAndFramesDelivered()

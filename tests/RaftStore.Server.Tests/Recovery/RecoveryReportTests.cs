@@ -29,11 +29,13 @@ public sealed class RecoveryReportTests
             CommitIndex = commitIndex,
             CommittedRevision = 2,
             TornBytes = 0,
+            Skipped = [],
+            SkippedRequests = 0,
             Store = store,
         };
         StringWriter output = new();
 
-        RecoveryReport.Write(output, "/data", state, NewCluster.Draw("n1", "127.0.0.1:7500", 0));
+        RecoveryReport.Write(output, "/data", state, NewCluster.Draw("n1", "127.0.0.1:7500", (14, 2), unixTimeMs: 0)!);
 
         Assert.Contains(said, output.ToString(), StringComparison.Ordinal);
         Assert.Contains("holds            1 key, ", output.ToString(), StringComparison.Ordinal);

@@ -113,6 +113,48 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     }
 
     [Fact]
+    public async Task Password_OfTheCaller_CanBeChangedButNothingElse()
+    {
+        string ada = $"Basic {_ada}:hers";
+
+        Assert.Equal(403, await AskAsync("PUT", "/v1/auth/users/root", """{"password":"mine"}""", ada));
+        Assert.Equal(403, await AskAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new","roles":["root"]}""", ada));
+        Assert.Equal(403, await AskAsync("DELETE", $"/v1/auth/users/{_ada}", null, ada));
+        Assert.Equal(200, await AskAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new"}""", ada));
+
+        Assert.Equal(401, await AskAsync("PUT", "/v1/kv/app/x", "1", ada));
+        Assert.Equal(200, await AskAsync("PUT", "/v1/kv/app/x", "1", $"Basic {_ada}:new"));
+    }
+
+    // Defect: it ended with "user name is empty". With etcd 3.5.30 it goes on.
+    [Fact]
+    public async Task EtcdWatch_OwnPasswordChanges_GoesOn()
+    {
+        using EtcdCaller etcd = new(Server.BaseAddress);
+        Metadata token = [new("token", (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!)];
+        using var watch = etcd.Open(EtcdMethods.Watch, token);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = EtcdCaller.Bytes($"app/{_ada}") } });
+        Assert.False((await EtcdCaller.NextAsync(watch)).Canceled);
+
+        await etcd.CallAsync(EtcdMethods.UserChangePassword, new AuthNameRequest { Name = _ada, Password = "new" }, token);
+        Assert.Equal(200, await AskAsync("PUT", $"/v1/kv/app/{_ada}", "1", Root));
+
+        Assert.Single((await EtcdCaller.NextAsync(watch)).Events!);
+    }
+
+    // Defect: giving the lock back deleted the key, although ending the lease was refused.
+    [Fact]
+    public async Task Lock_WithAKeyOfSomebodyElseOnItsLease_CannotBeGivenBack()
+    {
+        JsonNode held = await DoneAsync("POST", $"/v1/locks/app/{_ada}", """{"ttl":"60s"}""", Root);
+        Assert.Equal(200, await AskAsync("PUT", $"/v1/kv/other/{_ada}?lease={(string)held["lease"]!}", "1", Root));
+
+        Assert.Equal(403, await AskAsync("DELETE", $"/v1/locks/app/{_ada}?token={(long)held["token"]!}", null, $"Basic {_ada}:hers"));
+
+        Assert.Equal(200, await AskAsync("GET", $"/v1/kv/other/{_ada}", null, Root));
+    }
+
+    [Fact]
     public async Task Lease_OfSomebodyElse_CannotBeEnded()
     {
         string hers = await LeaseAsync($"Basic {_ada}:hers");
@@ -125,6 +167,10 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         // She could not renew her lease any more, so her key would be lost on it.
         Assert.Equal(403, await AskAsync("PUT", $"/v1/kv/app/doomed?lease={hers}", "1", $"Basic {_ada}:hers"));
         Assert.Equal(403, await AskAsync("DELETE", $"/v1/leases/{roots}", null, $"Basic {_ada}:hers"));
+
+        // Defect: whoever had made a lease could always end it, and so delete the keys of others.
+        Assert.Equal(403, await AskAsync("DELETE", $"/v1/leases/{hers}", null, $"Basic {_ada}:hers"));
+        Assert.Equal(200, await AskAsync("DELETE", $"/v1/kv/other/{hers}", null, Root));
         Assert.Equal(200, await AskAsync("DELETE", $"/v1/leases/{hers}", null, $"Basic {_ada}:hers"));
 
         async Task<string> LeaseAsync(string credentials) => (string)(await DoneAsync("POST", "/v1/leases", """{"ttl":"60s"}""", credentials))["id"]!;

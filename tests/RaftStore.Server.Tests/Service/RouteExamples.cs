@@ -75,7 +75,7 @@ internal static class RouteExamples
         bool isEtcd = route.Path.StartsWith("/v3", StringComparison.Ordinal);
         string target = route.Path.Replace("{member}", "x", StringComparison.Ordinal).Replace("{name}", "x", StringComparison.Ordinal)
             .Replace("{lease}", "1", StringComparison.Ordinal);
-        (target, string body) = !opensKeys ? (isEtcd || target.Contains('{') ? target : target + "?malformed", isAboutUser ? "{}" : "{")
+        (target, string body) = !opensKeys ? (isEtcd || isAboutUser || target.Contains('{') ? target : target + "?malformed", isAboutUser ? "{}" : "{")
             : isEtcd ? (target, Messages.TryGetValue(target[target.IndexOf('/', 1)..], out Func<Message>? make) ? make().Json : throw Missing(target))
             : Requests.TryGetValue($"{method} {route.Path}", out (string, string) example) ? example : throw Missing($"{method} {route.Path}");
         HttpRequestMessage request = new(new HttpMethod(method), new Uri(address, target));

@@ -9,7 +9,7 @@ public sealed class NewClusterTests
 {
     private const string Place = "/restored";
 
-    private static readonly NewCluster Plan = new(new ClusterId(7), "n1", "n1:1", RaiseBy: 10);
+    private static readonly NewCluster Plan = new(new ClusterId(7), "n1", "n1:1", Index: 10, Revision: 11);
 
     // Regression: the snapshot directory's name was not durable when the identity was, so a power cut could leave a node that founds an empty cluster.
     [Fact]

@@ -24,8 +24,8 @@ public sealed class SyncFailureTests : IDisposable
         Assert.False(hasFailed);
         Assert.Equal(SyncProbe.BatchCount, undisturbed);
 
-        // Creating three files, both slots of two of them when opening, a vote in two copies, and the batches.
-        const int syncs = 3 + 4 + 2 + SyncProbe.BatchCount;
+        // Creating four files, both slots of three of them when opening, a vote in two copies, and the batches.
+        const int syncs = 4 + 6 + 2 + SyncProbe.BatchCount;
         foreach (string error in new[] { "EIO", "ENOSPC", "EDQUOT" })
         {
             for (int number = 1; number <= syncs; number += error == "EIO" ? 1 : 6)

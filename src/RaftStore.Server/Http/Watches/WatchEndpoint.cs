@@ -53,7 +53,7 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
             {
                 messages.Clear();
                 await stream.ReadAsync(messages, progress, _stopping.Token);
-                if (messages.Count == 0 && stream.ResumeAt == 0 && store.IsCutOff)
+                if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
                     // Another progress event would keep the client on a node that gets no changes.
                     break;

@@ -1,0 +1,106 @@
+#!/usr/bin/env bash
+# Records a data directory and a backup as golden test data. Every later version
+# must open them with the same keys, revisions and state hashes.
+#
+#   scripts/golden.sh NAME
+#
+# It writes tests/RaftStore.Cluster.Tests/Golden/NAME.tar.gz, and needs curl. Run
+# it for each release and each new rules version. CHECKOUT=DIR records the build
+# of another checkout. PORT=N uses the ports N and N+1; the default is 7490.
+set -euo pipefail
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+if (($# != 1)) || [[ $1 == -* ]]; then
+  usage
+  exit "$USAGE"
+fi
+
+programs=${CHECKOUT:-$REPO}/scripts
+port=${PORT:-7490}
+url=http://127.0.0.1:$port
+work=$(mktemp -d)
+pid=
+trap '[[ -z $pid ]] || kill "$pid"; rm -rf "$work"' EXIT
+
+start() {
+  "$programs/raftstore" --data "$work/data" --listen "$url" --peer-listen "127.0.0.1:$((port + 1))" "$@" >>"$work/log" 2>&1 &
+  pid=$!
+  curl -fsS --retry 300 --retry-delay 1 --retry-all-errors -o /dev/null "$url/readyz" 2>/dev/null || die 1 "The node did not start: $(<"$work/log")"
+}
+
+stop() {
+  kill "$pid"
+  wait "$pid"
+  pid=
+}
+
+# call USER METHOD PATH [BODY [HEADER]]. A refusal is an outcome like any other, so it does not end the script.
+call() { curl -sS ${1:+-u "$1:secret"} -X "$2" -H 'Content-Type: application/json' ${5:+-H "$5"} ${4:+--data-binary "$4"} "$url$3"; }
+
+field() { sed -E "s/.*\"$1\":\"?([0-9]+).*/\1/"; }
+
+# Every kind of command, and every case in which two rules versions differ. $1 is a digit that keeps the rounds apart.
+round() {
+  local token session
+  call root PUT "/v1/kv/plain/$1/[1-300]" "value $1"
+  call root PUT "/v1/kv/plain/$1/[1-200]?prev=true" "again $1"
+  call root PUT "/v1/kv/plain/$1/1" refused 'If-None-Match: *'
+  call root PUT "/v1/kv/ttl/$1?ttl=87600h" lasting
+  call root PUT "/v1/kv/ttl/short?ttl=1s" expires
+  call root DELETE "/v1/kv/plain/$1/7"
+  call root DELETE "/v1/kv?prefix=plain/$1/1"
+  call root POST /v1/txn '{"encoding":"utf8","compare":[{"key":"none","target":"version","op":"=","value":0}],"success":[
+    {"put":{"key":"txn/z","value":"1"}},{"put":{"key":"txn/a","value":"2"}},{"delete":{"prefix":"plain/'"$1"'/20"}},
+    {"txn":{"success":[{"get":{"prefix":"plain/","limit":3}}]}}]}' "Idempotency-Key: txn-$1"
+  call root POST /v3/kv/put '{"key":"dHhuL2E=","ignore_value":true}'
+
+  # A lease with somebody else's key, ended by its maker.
+  call ada POST /v1/leases '{"ttl":"87600h","id":"'"$1"'1"}'
+  call ada PUT "/v1/kv/ada/leased/$1?lease=${1}1" hers
+  call root PUT "/v1/kv/root/leased/$1?lease=${1}1" his
+  call ada POST "/v1/leases/${1}1/keepalive" '{}'
+  call ada DELETE "/v1/leases/${1}1"
+
+  # A lock with somebody else's key on its lease, given back.
+  call root POST "/v1/locks/ada/job$1" '{"ttl":"87600h","owner":"root"}' >"$work/lock"
+  token=$(field token <"$work/lock")
+  call root PUT "/v1/kv/root/locked/$1?lease=$(field lease <"$work/lock")" secret "RaftStore-Fence: ada/job$1=$token"
+  call ada POST "/v1/locks/ada/job$1" '{"ttl":"1h","wait":"50ms"}'
+  call ada DELETE "/v1/locks/ada/job$1?token=$token"
+
+  # One idempotency key for two accounts, a remembered refusal, and a session.
+  call root PUT "/v1/kv/ada/order/$1" first "Idempotency-Key: order-$1"
+  call ada PUT "/v1/kv/ada/order/$1" second "Idempotency-Key: order-$1"
+  curl -sS -u ada:secret -X PUT -H 'If-None-Match: *' -H "Idempotency-Key: refused-$1" -d third "$url/v1/kv/ada/order/$1"
+  session=$(call ada POST /v1/sessions '{}' | field id)
+  call ada PUT "/v1/kv/ada/session/$1" one "Idempotency-Key: $session.1"
+  call ada PUT "/v1/kv/ada/session/$1" two "Idempotency-Key: $session.2"
+
+  call ada POST /v1/auth/login '{"user":"ada","password":"secret"}'
+  call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
+  call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'
+  call root POST /v1/compact '{"revision":'"$1"'00}'
+  while call root GET /v1/kv/ttl/short | grep -q expires; do sleep 0.2; done
+}
+
+# The first round ends up in a snapshot, the second one only in the log.
+{
+  start --snapshot-log-size 64KiB
+  call "" PUT /v1/auth/roles/ada '{"permissions":[{"prefix":"ada/","access":"readwrite"}]}'
+  call "" PUT /v1/auth/users/ada '{"password":"secret","roles":["ada"]}'
+  call "" PUT /v1/auth/users/root '{"password":"secret","roles":["root"]}'
+  call "" POST /v1/auth/enable '{}'
+  round 1
+  until compgen -G "$work/data/snapshots/*.snap"; do call root PUT /v1/kv/filler "$(printf '%08000d' 0)"; done
+  stop
+  start
+  call root POST /v1/leases '{"ttl":"87600h","id":"-9223372036854775808"}'
+  round 2
+} >/dev/null
+
+call root GET '/v1/kv?prefix=' >"$work/keys.json"
+call root GET /v1/status >"$work/status.json"
+curl -fsS -u root:secret -o "$work/backup.snap" "$url/v1/snapshot"
+stop
+mkdir -p "$REPO/tests/RaftStore.Cluster.Tests/Golden"
+tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$REPO/tests/RaftStore.Cluster.Tests/Golden/$1.tar.gz" data keys.json status.json backup.snap
+say "Wrote tests/RaftStore.Cluster.Tests/Golden/$1.tar.gz"

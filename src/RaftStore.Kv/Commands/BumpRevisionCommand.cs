@@ -1,0 +1,55 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv;
+
+/// <summary>Raises the store's revision and compacts all history, so that no revision of another store can be taken for one of this store. Builds from
+/// before <see cref="RulesVersion.V2"/> cannot read it.</summary>
+/// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store is further already, it only compacts.</param>
+/// <remarks>
+/// <code>
+///  0  kind 21, format 1, flags 0, 0
+///  4  u32  how many numbers follow
+///  8  i64  the revision
+/// </code>
+/// </remarks>
+public readonly record struct BumpRevisionCommand(long Revision) : ICommand<BumpRevisionCommand>, IKvCommand
+{
+    /// <summary>Revisions are numbers in JSON, and many readers keep only 53 bits. This leaves half of that range for later writes.</summary>
+    public const long MaxRevision = 1L << 52;
+
+    private const byte Kind = 21;
+
+    static byte ICommand<BumpRevisionCommand>.Kind => Kind;
+
+    /// <inheritdoc/>
+    public bool HasValidKeys => true;
+
+    /// <inheritdoc/>
+    public int ValueBytes => 0;
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, Revision);
+
+    static bool ICommand<BumpRevisionCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+
+    static string? ICommand<BumpRevisionCommand>.Read(ReadOnlySpan<byte> bytes, out BumpRevisionCommand command)
+    {
+        command = default;
+        if (CommandLayout.CheckNumbers(bytes, 1) is { } error)
+        {
+            return error;
+        }
+
+        command = new BumpRevisionCommand(CommandLayout.NumberAt(bytes, 0));
+        return command.Revision is > 0 and <= MaxRevision ? null : FormattableString.Invariant($"a bump names revision {command.Revision}");
+    }
+
+    bool ICommand<BumpRevisionCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.Admin.HasFlag(AdminRights.Settings);
+
+    KvResult ICommand<BumpRevisionCommand>.Apply(AppliedEntry entry)
+    {
+        entry.State.BumpRevision(Revision);
+        return entry.Unchanged(KvStatus.Done);
+    }
+}

@@ -1,0 +1,136 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+using System.Net.Http.Headers;
+using System.Text.Json.Nodes;
+using RaftStore.Cluster.Tests.Harness;
+using RaftStore.Kv;
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Storage;
+
+namespace RaftStore.Cluster.Tests;
+
+/// <summary>Data directories and backups that earlier builds wrote, recorded by <c>scripts/golden.sh</c>. Never record one again to make a test pass: a
+/// change of the rules needs a new <see cref="RulesVersion"/>.</summary>
+public sealed class GoldenDataTests : IDisposable
+{
+    private static readonly string Folder = Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Cluster.Tests", "Golden");
+
+    private readonly TestCluster _cluster = new(1);
+    private readonly HttpClient _root = new() { DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Basic", "cm9vdDpzZWNyZXQ=") } };
+
+    public static TheoryData<string> Archives => [.. Names];
+
+    private static IEnumerable<string> Names => Directory.GetFiles(Folder, "*.tar.gz").Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal);
+
+    private TestNode Node => _cluster.Nodes[0];
+
+    public void Dispose()
+    {
+        _root.Dispose();
+        _cluster.Dispose();
+    }
+
+    [Fact]
+    public void Archives_EveryRulesVersion_HasOne()
+    {
+        IEnumerable<RulesVersion> recorded = Names.Select(name => (RulesVersion)((int?)Read(Unpack(name), "status.json")["rulesVersion"] ?? 1));
+
+        Assert.Equal(Enum.GetValues<RulesVersion>().Distinct(), recorded.Distinct().Order());
+    }
+
+    [Theory]
+    [MemberData(nameof(Archives))]
+    public void Log_Replayed_GivesTheHashesOfItsWriter(string name)
+    {
+        string golden = Unpack(name);
+        JsonNode recorded = Read(golden, "status.json")["stateHash"]!;
+        KeptSnapshot backup = KeptSnapshot.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
+
+        // The backup's file states the hash that its writer had after the last write.
+        Assert.Equal((string)recorded["hash"]!, HashAfter((long)recorded["index"]!));
+        Assert.Equal(backup.Facts.StateHash, HashAfter(backup.Metadata.LastIncluded.Index));
+        Assert.Equal(backup.Facts.StateHash, KeptSnapshot.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap")).Current.Hash);
+
+        string HashAfter(long index)
+        {
+            PosixFileSystem files = new();
+            using DataDirectory directory = DataDirectory.Open(files, Path.Combine(golden, "data"));
+            SurvivingState state = SurvivingState.Read(files, directory, beforeIndex: index + 1);
+            Assert.InRange(state.Snapshot.Index, 1, index - 1);
+            return state.Store.Current.Hash;
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Archives))]
+    public async Task Directory_Started_HasTheSameKeysAndRevisions_AlsoAfterTheUpgrade(string name)
+    {
+        string golden = Unpack(name);
+        for (int start = 0; start < 2; start++)
+        {
+            using ServerProcess process = Start(golden);
+            await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
+            await _cluster.HoldsAsync("it has the newest rules", async () => (int?)(await GetAsync("/v1/status"))["rulesVersion"] == (int)RulesVersion.Latest);
+
+            JsonNode keys = await GetAsync("/v1/kv?prefix=");
+            Assert.True(JsonNode.DeepEquals(Read(golden, "keys.json"), keys), keys.ToJsonString());
+            process.Signal(Signals.Terminate);
+            Assert.Equal(0, await process.ExitCodeAsync());
+        }
+    }
+
+    // As after an upgrade to a build that judges one entry differently.
+    [Fact]
+    public async Task Replay_OtherHashThanItsWriters_RefusesToStart()
+    {
+        Node.Start();
+        await _cluster.PutAsync(Node, "k", "acknowledged");
+        Assert.Equal(0, await Node.StopAsync());
+        long index = ReplaceLastCommand(Node.DataPath, PutCommand.Encode("k"u8, "judged otherwise"u8));
+
+        Node.Start();
+
+        Assert.Equal(3, await Node.Process.ExitCodeAsync());
+        Assert.Contains($"replaying the log up to entry {index} gives the state hash", Node.Process.Output, StringComparison.Ordinal);
+        using ServerProcess recover = ServerProcess.Start(["recover", "--data", Node.DataPath, "--dry-run"]);
+        Assert.Equal(0, await recover.ExitCodeAsync());
+        Assert.Contains("This state is not the one that the node had", recover.Output, StringComparison.Ordinal);
+    }
+
+    private static JsonNode Read(string golden, string file) => JsonNode.Parse(File.ReadAllBytes(Path.Combine(golden, file)))!;
+
+    /// <summary>Writes the log again with another last command, and keeps the checkpoint.</summary>
+    private static long ReplaceLastCommand(string path, byte[] command)
+    {
+        PosixFileSystem files = new();
+        using DataDirectory directory = DataDirectory.Open(files, path);
+        ClusterId cluster = directory.Identity!.Cluster;
+        RecoveredLog found = WriteAheadLog.Read(files, directory.WalPath, cluster, new WalOptions(), EntryId.Zero);
+        byte[] checkpoint = File.ReadAllBytes(CheckpointFile.PathIn(directory.WalPath));
+        Directory.Delete(directory.WalPath, recursive: true);
+        EntryBatch last = found.Batches[^1];
+        using (WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, cluster, new WalOptions(), EntryId.Zero, out _))
+        {
+            EntryBatch other = EntryBatch.Seal(last.Last, last.ClusterTimeMs, EntryKind.Command, [command]);
+            log.Append(new PersistRequest { Token = new PersistToken(1), HardState = found.HardState, Batches = [.. found.Batches.SkipLast(1), other] });
+            log.Sync();
+        }
+
+        File.WriteAllBytes(CheckpointFile.PathIn(directory.WalPath), checkpoint);
+        return last.LastIndex;
+    }
+
+    private string Unpack(string name)
+    {
+        string target = Directory.CreateDirectory(Path.Combine(_cluster.Directory, name)).FullName;
+        using GZipStream archive = new(File.OpenRead(Path.Combine(Folder, name)), CompressionMode.Decompress);
+        TarFile.ExtractToDirectory(archive, target, overwriteFiles: true);
+        return target;
+    }
+
+    private ServerProcess Start(string golden)
+        => ServerProcess.Start(["--data", Path.Combine(golden, "data"), "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
+
+    private async Task<JsonNode> GetAsync(string target) => JsonNode.Parse(await _root.GetStringAsync(Node.ClientAddress + target))!;
+}

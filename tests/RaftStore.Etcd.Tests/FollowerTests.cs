@@ -1,0 +1,108 @@
+using Grpc.Core;
+using RaftStore.Cluster.Tests.Harness;
+using RaftStore.Server.Tests.Etcd;
+using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+
+namespace RaftStore.Etcd.Tests;
+
+/// <summary>What a follower's clients are told, also while it has trouble.</summary>
+public sealed class FollowerTests
+{
+    private static readonly string[] Faults = ["--enable-fault-injection"];
+
+    // Defect: 172 of 200 such reads missed the write. etcd 3.5.30 misses none.
+    [Fact]
+    public async Task SerializableRead_AfterAWriteThroughTheSameFollower_ShowsIt()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(3);
+        TestNode follower = (await cluster.FollowersAsync())[0];
+        await cluster.HoldsAsync("the rules are upgraded", async () => await TestCluster.StatusNumberAsync(follower, "rulesVersion") > 1);
+        using EtcdCaller etcd = new(new Uri(follower.ClientAddress));
+
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(async client =>
+        {
+            for (int i = 0; i < 50; i++)
+            {
+                long revision = (await cluster.PutAsync(follower, $"k{client}", $"{i}")).Revision;
+                RangeResponse read = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes($"k{client}"), Serializable = true });
+                Assert.Equal(revision, read.Kvs?[0].ModRevision);
+            }
+        }));
+    }
+
+    // Defect: the first call kept trying to leave the queue, and deleted the key that the second call had been given.
+    [Fact]
+    public async Task Lock_FailedCallLeavesLate_DoesNotTakeTheLockFromTheNextCall()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(3, Faults);
+        TestNode leader = await cluster.LeaderAsync();
+        TestNode cut = (await cluster.FollowersAsync())[0];
+        using EtcdCaller etcd = new(new Uri(leader.ClientAddress));
+        using EtcdCaller isolated = new(new Uri(cut.ClientAddress));
+        foreach (long lease in (long[])[1, 2, 3])
+        {
+            await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = lease, Ttl = 3600 });
+        }
+
+        LockResponse first = await LockAsync(etcd, 1);
+        Task<LockResponse> failing = LockAsync(isolated, 2);
+        await QueueIsAsync("lock/1:1", "lock/2:1");
+        await InjectAsync(cut, $$"""{"to":[{{OthersOf(cut)}}],"from":[{{OthersOf(cut)}}],"drop":true}""");
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => failing)).StatusCode);
+        Task<LockResponse> again = LockAsync(etcd, 2);
+        Task<LockResponse> third = LockAsync(etcd, 3);
+        await QueueIsAsync("lock/1:1", "lock/2:2", "lock/3:1");
+        await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
+        await again;
+
+        await cut.Http.SendJsonAsync(HttpMethod.Delete, "/v1/faults", null);
+        await cluster.PutAsync(cut, "healed", "");
+
+        // Nothing shows that the failed call has given up. It tries twice a second.
+        await Eventually.PassAsync(TimeSpan.FromSeconds(2));
+
+        Assert.Equal(["lock/2:2", "lock/3:1"], await QueueAsync());
+        Assert.False(third.IsCompleted);
+
+        static Task<LockResponse> LockAsync(EtcdCaller via, long lease)
+            => via.CallAsync(EtcdMethods.Lock, new LockRequest { Name = Bytes("lock"), Lease = lease });
+
+        string OthersOf(TestNode node) => string.Join(',', cluster.Nodes.Where(other => other != node).Select(other => $"\"{other.Name}\""));
+
+        async Task<string[]> QueueAsync() => [.. (await etcd.ListAsync("lock/")).Kvs!.Select(key => $"{Text(key.Key)}:{key.Version}")];
+
+        Task QueueIsAsync(params string[] keys) => cluster.HoldsAsync(string.Join(' ', keys), async () => (await QueueAsync()).SequenceEqual(keys));
+    }
+
+    // Defect: the watches reported progress for ever, so no client moved to another node.
+    [Fact]
+    public async Task Watches_OnAFollowerWhoseDiskHangs_End()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(3, Faults);
+        TestNode leader = await cluster.LeaderAsync();
+        TestNode hung = (await cluster.FollowersAsync())[0];
+        using EtcdCaller etcd = new(new Uri(hung.ClientAddress));
+        using var grpc = etcd.Open(EtcdMethods.Watch);
+        await grpc.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
+        Assert.True((await NextAsync(grpc)).Created);
+        using HttpClient http = new();
+        using StreamReader events = new(await http.GetStreamAsync($"{hung.ClientAddress}/v1/watch?key=k&progress=10m"));
+
+        await InjectAsync(hung, """{"stallLogMs":60000}""");
+        for (int i = 0; i < 16; i++)
+        {
+            await cluster.PutAsync(leader, $"other/{i}", new string('x', 1 << 20));
+        }
+
+        RpcException end = await Assert.ThrowsAsync<RpcException>(() => NextAsync(grpc));
+        Assert.Equal(StatusCode.Unavailable, end.StatusCode);
+        Assert.Contains("does not keep up", end.Status.Detail, StringComparison.Ordinal);
+        Assert.StartsWith("event: progress", await events.ReadToEndAsync().WaitAsync(Eventually.Deadline), StringComparison.Ordinal);
+    }
+
+    private static async Task InjectAsync(TestNode node, string faults)
+    {
+        (int status, string body) = await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", faults);
+        Assert.True(status == 200, body);
+    }
+}

@@ -1,0 +1,116 @@
+using System.Text.Json.Nodes;
+using RaftStore.Cluster.Tests.Harness;
+using RaftStore.Server.Tests.Etcd;
+using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+
+namespace RaftStore.Etcd.Tests;
+
+/// <summary>After a restore, a recovery or an import, no number of the old history is accepted or given out again. The source of the behaviour is
+/// <c>etcdutl snapshot restore --bump-revision N --mark-compacted</c> of etcd 3.5.30.</summary>
+public sealed class ForkTests
+{
+    [Fact]
+    public async Task Restore_SameBackupTwice_CompactsWhatWasLostAndNeverRepeatsAToken()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        string backup = Path.Combine(cluster.Directory, "backup.snap");
+        await cluster.PutAsync(node, "k", "old");
+        await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
+        (long Token, long Lease) last = await LockAsync(node);
+        for (int round = 0; round < 2; round++)
+        {
+            long lost = (await cluster.PutAsync(node, "k", "lost")).Revision;
+            node.Kill();
+            node.DataPath = Path.Combine(cluster.Directory, $"restored{round}");
+            await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath, "--peer", node.PeerAddress);
+            node.Start();
+
+            Assert.Equal("old", (await cluster.GetAsync(node, "k")).Value);
+            await AssertCompactedAsync(node, lost);
+            (long Token, long Lease) next = await LockAsync(node);
+            Assert.True(next.Token > lost && next.Lease > last.Lease, $"{next} after {last} and revision {lost}");
+            last = next;
+        }
+    }
+
+    [Fact]
+    public async Task Recover_Directory_CompactsEveryEarlierRevision()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        long last = (await cluster.PutAsync(node, "k", "v")).Revision;
+        node.Kill();
+
+        using ServerProcess recover = ServerProcess.Start(["recover", "--data", node.DataPath]);
+        Assert.Equal(0, await recover.ExitCodeAsync());
+        node.Start();
+
+        await cluster.AllReadyAsync();
+        await AssertCompactedAsync(node, last + 5);
+    }
+
+    // The command line that it prints must work, also for a host name.
+    [Fact]
+    public async Task Restore_PeerWithAHostName_PrintsFlagsThatStartIt()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        string backup = Path.Combine(cluster.Directory, "backup.snap");
+        await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
+        node.Kill();
+
+        string said = await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", $"n1.store.test:{node.PeerPort}");
+
+        string flags = said.Split("start it:  raftstore ")[1].Split('\n')[0];
+        using ServerProcess process = ServerProcess.Start([.. flags.Split(' '), "--listen", node.ClientAddress]);
+        await Eventually.HoldsAsync("it is ready", node.Http.IsReadyAsync, () => process.Output);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Import_IntoANewCluster_ContinuesAboveTheSource(bool isFromEtcd)
+    {
+        using TestCluster from = await TestCluster.StartAsync(1);
+        using TestCluster to = await TestCluster.StartAsync(1);
+        long last = 0;
+        for (int i = 0; i < 50; i++)
+        {
+            last = (await from.PutAsync(from.Nodes[0], "k", $"{i}")).Revision;
+        }
+
+        string file = Path.Combine(from.Directory, "keys.ndjson");
+        await File.WriteAllTextAsync(file, """{"key":"k","value":"49","encoding":"utf8"}""");
+        string[] source = isFromEtcd ? ["--from-etcd", from.Nodes[0].ClientAddress, "--once"] : [file];
+
+        await KvctlAsync(["import", .. source, "--endpoints", to.Nodes[0].ClientAddress]);
+
+        Assert.True((await to.GetAsync(to.Nodes[0], "k")).ModRevision > last);
+        await AssertCompactedAsync(to.Nodes[0], last);
+    }
+
+    private static async Task<string> KvctlAsync(params string[] arguments)
+    {
+        (int code, string output) = await ServerProcess.KvctlAsync(arguments);
+        Assert.True(code == 0, output);
+        return output;
+    }
+
+    private static async Task<(long Token, long Lease)> LockAsync(TestNode node)
+    {
+        JsonNode held = JsonNode.Parse((await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/job", """{"ttl":"1h","wait":"0s"}""")).Body)!;
+        return ((long)held["token"]!, long.Parse((string)held["lease"]!, System.Globalization.CultureInfo.InvariantCulture));
+    }
+
+    private static async Task AssertCompactedAsync(TestNode node, long revision)
+    {
+        Assert.Equal(410, (await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/kv/k?revision={revision}", null)).Status);
+        Assert.Equal(410, (await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/watch?key=k&from_revision={revision + 1}", null)).Status);
+        using EtcdCaller etcd = new(new Uri(node.ClientAddress));
+        using var watch = etcd.Open(EtcdMethods.Watch);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), StartRevision = revision + 1 } });
+        Assert.True((await NextAsync(watch)).Created);
+        Assert.True(await NextAsync(watch) is { Canceled: true } end && end.CompactRevision > revision);
+    }
+}

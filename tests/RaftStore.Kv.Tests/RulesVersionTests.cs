@@ -1,0 +1,118 @@
+using RaftStore.Kv.Tables;
+using RaftStore.Kv.Tests.Properties;
+using RaftStore.Kv.Tests.Support;
+
+namespace RaftStore.Kv.Tests;
+
+/// <summary>Logs that once stopped a node or went past a permission, under the rules that first applied them and under the newest.</summary>
+public sealed class RulesVersionTests
+{
+    private const long Ada = 3, Eve = 4;
+
+    private KvStore _store = new();
+
+    [Theory]
+    [InlineData(RulesVersion.V1, 1, KvStatus.Done)]
+    [InlineData(RulesVersion.V1, 110, KvStatus.Done)]
+    [InlineData(RulesVersion.V2, 1, KvStatus.RangeTooLarge)]
+    [InlineData(RulesVersion.V2, 110, KvStatus.RangeTooLarge)]
+    public void Transaction_DeletesSmallKeysAndThenReadsLargeOnes_IsRefusedOrShortened(RulesVersion rules, int reads, KvStatus status)
+    {
+        Step.UpgradeTo(rules).ApplyTo(_store);
+        for (int i = 0; i < 20; i++)
+        {
+            Apply(PutCommand.Encode(Bytes.Numbered("q/a", i), [1]));
+            Apply(PutCommand.Encode(Bytes.Numbered("q/b", i), new byte[1 << 20]));
+        }
+
+        byte[] read = ReadRangeCommand.Encode(new RangeQuery(KeyRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
+        byte[] delete = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("q/a")), false);
+        KvResult result = Apply(OnceCommand.Encode("key", CommandGenerators.EncodeTransaction([], [[delete, .. Enumerable.Repeat(read, reads)]], [])));
+
+        Assert.Equal((status, status == KvStatus.Done ? 20L : 40L), (result.Status, _store.Current.KeyCount));
+        Assert.InRange(result.LimitTo(KvResult.MaxBytes).EncodedBytes, 0, KvResult.MaxBytes);
+    }
+
+    [Fact]
+    public void Lease_LowestId_SurvivesASnapshot()
+    {
+        Apply(new GrantLeaseCommand(long.MinValue, KvLease.TtlMsMax).Encode());
+        Apply(new ExpireLeasesCommand(1, 1).Encode());
+
+        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+
+        Assert.NotNull(_store.Current.Table<LeasesView>().Find(long.MinValue));
+    }
+
+    [Fact]
+    public void Session_HighestSequenceIsForgotten_RefusesEveryLowerOne()
+    {
+        Apply(new GrantLeaseCommand(7, KvLease.TtlMsMax, true).Encode());
+        Apply(OnceCommand.Encode($"7.{long.MaxValue}", new RenewLeasesCommand([7]).Encode().Span));
+
+        KvResult late = new Step(OnceCommand.Encode("7.1", PutCommand.Encode("k"u8, "v"u8)).ToArray(), OnceCommand.RememberedMs).ApplyTo(_store);
+
+        Assert.Equal(KvStatus.SessionExpired, late.Status);
+    }
+
+    [Theory]
+    [InlineData(RulesVersion.V1, KvStatus.Done)]
+    [InlineData(RulesVersion.V2, KvStatus.Forbidden)]
+    public void Lease_WithAKeyOfSomebodyElse_IsEndedByItsMakerOnlyUnderTheFirstRules(RulesVersion rules, KvStatus status)
+    {
+        EnableAuth(rules);
+        Apply(Eve, new GrantLeaseCommand(7, KvLease.TtlMsMax).Encode());
+        Apply(Ada, new PutCommand("a"u8, "v"u8, KvCondition.None, false, PutLease.Of(7)).Encode());
+
+        Assert.Equal(status, Apply(Eve, new RevokeLeaseCommand(7).Encode()).Status);
+    }
+
+    [Theory]
+    [InlineData(RulesVersion.V1, KvStatus.KeyReused)]
+    [InlineData(RulesVersion.V2, KvStatus.Done)]
+    public void IdempotencyKey_OfTwoAccounts_IsSharedOnlyUnderTheFirstRules(RulesVersion rules, KvStatus status)
+    {
+        EnableAuth(rules);
+        Apply(Eve, OnceCommand.Encode("order-1", PutCommand.Encode("b"u8, "v"u8)));
+
+        Assert.Equal(status, Apply(Ada, OnceCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
+    }
+
+    [Fact]
+    public void IdempotencyKey_RepeatedAcrossTheUpgrade_IsAppliedOnce()
+    {
+        EnableAuth(RulesVersion.V1);
+        ReadOnlyMemory<byte> put = OnceCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8));
+        long revision = Apply(Ada, put).Revision;
+
+        Step.UpgradeTo(RulesVersion.V2).ApplyTo(_store);
+
+        Assert.Equal((revision, revision), (Apply(Ada, put).Revision, _store.Current.Revision));
+    }
+
+    [Fact]
+    public void IdempotencyKeys_OneAccountTakesAllItCan_OthersStillGetTheirs()
+    {
+        EnableAuth(RulesVersion.V2);
+        byte[] put = CommandGenerators.Encode(new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, PutLease.None));
+        Apply(CommandGenerators.Root, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "historyAge"), 0)]));
+        int taken = 0;
+        while (Apply(Eve, OnceCommand.Encode($"key-{taken}", put)).Status == KvStatus.Done)
+        {
+            taken++;
+        }
+
+        Assert.InRange(taken, 8000, 8500);
+        Assert.Equal(KvStatus.Done, Apply(Ada, OnceCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
+    }
+
+    private void EnableAuth(RulesVersion rules)
+    {
+        Step.UpgradeTo(rules).ApplyTo(_store);
+        Apply(CommandGenerators.EnableAuth);
+    }
+
+    private KvResult Apply(long account, ReadOnlyMemory<byte> command) => Apply(ActingCommand.Encode(account, command.Span));
+
+    private KvResult Apply(ReadOnlyMemory<byte> command) => new Step(command.ToArray()).ApplyTo(_store);
+}

@@ -1,0 +1,19 @@
+using RaftStore.Server.Limits;
+
+namespace RaftStore.Server.Tests.Limits;
+
+public sealed class LongRunningRequestsTests
+{
+    [Fact]
+    public void Enter_SevenEighthsOfTheStreamsWait_IsRefusedUntilOneEnds()
+    {
+        LongRunningRequests requests = new(maxStreams: 512);
+        Assert.All(Enumerable.Range(0, 448), _ => Assert.Null(requests.Enter()));
+
+        Assert.Contains("another connection", requests.Enter()?.Detail, StringComparison.Ordinal);
+        requests.Leave();
+        requests.Leave();
+
+        Assert.Null(requests.Enter());
+    }
+}

@@ -1,0 +1,49 @@
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Server.Tests.Etcd;
+using RaftStore.Server.Tests.Support;
+using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+
+namespace RaftStore.Server.Tests.Watches;
+
+/// <summary>A watch that keeps up outlives any compaction, as with etcd 3.5.30.</summary>
+public sealed class CompactionTests
+{
+    // Defect: with many watches the hub pauses to gather changes, and then found their history gone.
+    [Theory]
+    [InlineData(600, 10)]
+    [InlineData(10, 1 << 20)]
+    public async Task Watches_PutsAndAtOnceACompaction_GetEveryChangeWithItsPrevious(int watches, int valueBytes)
+    {
+        const int Puts = 6;
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        long revision = await etcd.PutAsync("k", "first");
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
+        for (int i = 0; i < watches; i++)
+        {
+            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), PrevKv = true } });
+            Assert.True((await NextAsync(stream)).Created);
+        }
+
+        long[] seen = [.. Enumerable.Repeat(revision, watches)];
+        for (int round = 0; round < 3; round++)
+        {
+            for (int i = 0; i < Puts; i++)
+            {
+                revision = await etcd.PutAsync("k", new string('x', valueBytes));
+            }
+
+            await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision, Physical = true });
+            while (seen.Min() < revision)
+            {
+                WatchResponse response = await NextAsync(stream);
+                Assert.False(response.Canceled);
+                foreach (Event change in response.Events!)
+                {
+                    Assert.Equal((seen[response.WatchId], ++seen[response.WatchId]), (change.PrevKv?.ModRevision, change.Kv!.ModRevision));
+                }
+            }
+        }
+    }
+}
