@@ -29,6 +29,9 @@ public sealed class RaftStoreException : Exception
     /// <summary>The HTTP status of the last answer; null when no node answered.</summary>
     public int? Status { get; init; }
 
+    /// <summary>Whether the caller is not logged in (401) or lacks a permission (403).</summary>
+    public bool IsDenied => Status is 401 or 403;
+
     /// <summary>The stable problem type, such as <c>urn:raftstore:error:no-leader</c>; null if there is none.</summary>
     public string? Type { get; init; }
 

@@ -82,7 +82,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
                 await answers.WriteAsync(new LeaderResponse { Header = found.Header, Kv = leader }, call.Cancelled);
             }
 
-            await WaitAsync(call, new WatchQuery(range), found.Header!.Revision, static _ => true);
+            await WaitAsync(call, new WatchQuery(range), found.Header!.Revision);
         }
     }
 
@@ -133,7 +133,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         }
     }
 
-    /// <summary>Waits until a key is the oldest of its queue. It looks again only when the key before it goes, so an unlock costs one read.</summary>
+    /// <summary>Waits until a key is the oldest of its queue. It watches only that key and the one before it, so an unlock wakes one caller.</summary>
     private async Task WaitForTurnAsync(EtcdCall call, KeyRange queue, KeyValue own)
     {
         while (true)
@@ -158,8 +158,13 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
                 return;
             }
 
-            await WaitAsync(call, new WatchQuery(queue) { HasPuts = false }, last.Header!.Revision,
-                deleted => deleted.Key.Span.SequenceEqual(before.Key.Span) || deleted.Key.Span.SequenceEqual(own.Key.Span));
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+            Task[] deletes = [.. new[] { before, own }.Select(key => WaitAsync(
+                call with { Cancelled = either.Token }, new WatchQuery(KeyRange.Only(key.Key)) { HasPuts = false }, last.Header!.Revision))];
+            Task first = await Task.WhenAny(deletes);
+            await either.CancelAsync();
+            await Task.WhenAll(deletes).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await first;
         }
     }
 
@@ -228,19 +233,18 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     }
 
     /// <summary>Waits for a change after a revision. It also returns if history no longer tells, so the caller must look again.</summary>
-    private async Task WaitAsync(EtcdCall call, WatchQuery query, long afterRevision, Func<KvItem, bool> isAwaited)
+    private async Task WaitAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
         (WatchStream? stream, Problem? problem) = await store.WatchAsync(call.Service, query, afterRevision);
         using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
         List<WatchMessage> messages = [];
-        while (changes is { ResumeAt: 0 } && !messages.Exists(message => message.Changes.Any(change => isAwaited(change.Item))))
+        while (changes is { ResumeAt: 0 } && messages.Count == 0)
         {
             if (changes.IsStalled)
             {
                 throw host.Replica!.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
             }
 
-            messages.Clear();
             await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
         }
     }

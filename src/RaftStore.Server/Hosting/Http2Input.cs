@@ -12,9 +12,15 @@ namespace RaftStore.Server.Hosting;
 internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output, FrameBudget budget, ILogger log)
     : PipeReader, IDuplexPipe
 {
+    /// <summary>How long reading pauses before a flood is closed.</summary>
+    private const int PauseMs = 1000;
+
+    private const int PollIntervalMs = 10;
+
     private static readonly LogGate Floods = new(intervalMs: 10_000);
 
     private ReadOnlySequence<byte> _read;
+    private bool _isOverBudget;
 
     /// <inheritdoc/>
     public PipeReader Input => this;
@@ -39,6 +45,11 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
+        if (_isOverBudget)
+        {
+            await CloseIfFloodAsync(cancellationToken);
+        }
+
         ReadResult result = await transport.Input.ReadAsync(cancellationToken);
         _read = result.Buffer;
         return result;
@@ -58,17 +69,9 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        bool isFlood = !budget.TryTake(_read.Slice(0, consumed), output.SentBytes, Environment.TickCount64);
+        _isOverBudget = !budget.TryTake(_read.Slice(0, consumed), output.SentBytes, Environment.TickCount64);
         _read = default;
         transport.Input.AdvanceTo(consumed, examined);
-        if (isFlood)
-        {
-            connection.Abort();
-            if (Floods.TryPass(Environment.TickCount64, out _))
-            {
-                ServerLog.Flood(log, connection.RemoteEndPoint, FrameBudget.WastePerSecond);
-            }
-        }
     }
 
     /// <inheritdoc/>
@@ -79,4 +82,23 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
 
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
+
+    /// <summary>Frames are read faster than calls are admitted. So a gRPC client that cancels its first calls needs a moment to be known as one.</summary>
+    private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
+    {
+        for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)
+        {
+            await Task.Delay(PollIntervalMs, cancellationToken);
+        }
+
+        _isOverBudget = false;
+        if (budget.IsFlood)
+        {
+            connection.Abort();
+            if (Floods.TryPass(Environment.TickCount64, out _))
+            {
+                ServerLog.Flood(log, connection.RemoteEndPoint, FrameBudget.WastePerSecond);
+            }
+        }
+    }
 }

@@ -43,6 +43,7 @@ internal sealed class FrameBudget(int maxStreams)
     private long _replies;
     private long _second;
     private int _waste;
+    private int _rapidResets;
     private int _unservedStreams;
     private int _requests;
     private volatile bool _isGrpcClient;
@@ -57,6 +58,10 @@ internal sealed class FrameBudget(int maxStreams)
         Ping = 6,
         WindowUpdate = 8,
     }
+
+    /// <summary>Whether the frames of this second exceed the budget. <see cref="NoteGrpcCall"/> can make it false again.</summary>
+    /// <remarks>A client may open all its streams at once, before any is served.</remarks>
+    public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
     /// <summary>Says that a stream has turned out to be a request. Until then it counts as waste, because Kestrel drops malformed ones. Any thread.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
@@ -74,7 +79,7 @@ internal sealed class FrameBudget(int maxStreams)
     {
         if (nowMs / 1000 != _second)
         {
-            (_second, _waste, _unservedStreams) = (nowMs / 1000, 0, 0);
+            (_second, _waste, _rapidResets, _unservedStreams) = (nowMs / 1000, 0, 0, 0);
         }
 
         _unservedStreams -= Interlocked.Exchange(ref _requests, 0);
@@ -87,8 +92,7 @@ internal sealed class FrameBudget(int maxStreams)
             _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / SettingsBytesMax : 0;
         }
 
-        // A client may open all its streams at once, before any is served.
-        return _waste <= WastePerSecond && (_isGrpcClient || _unservedStreams <= maxStreams + WastePerSecond);
+        return !IsFlood;
     }
 
     private bool TryReadHeader(ref SequenceReader<byte> reader)
@@ -124,9 +128,10 @@ internal sealed class FrameBudget(int maxStreams)
                 // gRPC measures the link with thousands of pings a second, but it waits for each answer.
                 _readHasPing = true;
                 return false;
-            case FrameType.Reset when stream > _lastStreamBeforeRead && !_isGrpcClient:
+            case FrameType.Reset when stream > _lastStreamBeforeRead:
                 // Rapid reset (CVE-2023-44487): the client never wanted an answer.
-                return true;
+                _rapidResets++;
+                return false;
             case FrameType.Reset or FrameType.WindowUpdate or FrameType.Priority:
                 return ++_replies > sentBytes / SentBytesPerReply;
             default:

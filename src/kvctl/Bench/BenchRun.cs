@@ -16,9 +16,8 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
 
     private readonly Dialer _dialer = new(options.Endpoints, options.Tls);
 
-    /// <summary>Writes keys 0 to <see cref="BenchOptions.Keys"/> − 1, and retries each until it is acknowledged. False if there are too many
-    /// failures.</summary>
-    public bool Preload()
+    /// <summary>Writes keys 0 to <see cref="BenchOptions.Keys"/> − 1, and retries each until it is acknowledged. Gives up after many failures.</summary>
+    public BenchStats Preload()
     {
         var window = BenchWindow.Unbounded();
         using var crew = new BenchCrew(options with { Workload = BenchWorkload.Put }, (int)Math.Min(PreloadClients, options.Keys), _dialer);
@@ -33,10 +32,11 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         }
 
         cancellationToken.ThrowIfCancellationRequested();
-        string errors = string.Join(", ", crew.Total().Errors.Select(error => $"{error.Key} × {error.Value}"));
+        BenchStats total = crew.Total();
+        string errors = string.Join(", ", total.Errors.Select(error => $"{error.Key} × {error.Value}"));
         progress.WriteLine(
             string.Create(CultureInfo.InvariantCulture, $"preload: {crew.Finished} of {options.Keys} keys written{(errors.Length > 0 ? "; " + errors : "")}"));
-        return crew.Finished == options.Keys;
+        return total;
     }
 
     /// <summary>Runs the workload with one number of clients.</summary>

@@ -26,6 +26,9 @@ internal sealed class BenchStats
     /// <summary>Failures during the measurement, by kind.</summary>
     public SortedDictionary<string, long> Errors { get; } = new(StringComparer.Ordinal);
 
+    /// <summary>Whether a request failed because the user is not logged in or lacks a permission.</summary>
+    public bool IsDenied => Errors.Keys.Any(label => label.Split(' ')[0] is "401" or "403" or "Unauthenticated" or "PermissionDenied");
+
     public void Answered(bool isWrite, long nanoseconds, bool beganInTime, bool endedInTime)
     {
         lock (_gate)

@@ -77,7 +77,7 @@ internal sealed class ChaosPlan
             await client.Faults.ChangeAsync(node.Address, change, cancellationToken);
             return null;
         }
-        catch (RaftStoreException refused)
+        catch (RaftStoreException refused) when (!refused.IsDenied)
         {
             return (refused.Detail ?? refused.Message).TrimEnd('.');
         }

@@ -24,6 +24,8 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys before it returns.</summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
+        // The prefix is new, so this deletes nothing. It fails if the user may not write there.
+        await DeletePrefixAsync(cancellationToken);
         NodeConnection[] connections =
             [.. members.Nodes.Select(node => new NodeConnection(node, _clock, options.RequestTimeout, options.Tls, options.Authorization)
                 { Leaders = _leaders })];
@@ -72,7 +74,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         if (load.IsFull)
         {
             troubles.Add(string.Create(CultureInfo.InvariantCulture,
-                $"ended after {drivenUs / UnitsPerSecond} s: a run holds at most {options.MaxOperations} operations. For a longer run, lower --rate"));
+                $"ended after {drivenUs / UnitsPerSecond} s with {options.MaxOperations} operations. For a longer run, lower --rate or raise --max-operations"));
         }
 
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
@@ -178,8 +180,11 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
     }
 
+    private Task DeletePrefixAsync(CancellationToken cancellationToken) =>
+        DelCommand.DeletePrefixAsync(session, Session.KeyBytes("prefix", options.Prefix), cancellationToken);
+
     private Task DeleteKeysAsync() => options.KeepsKeys ? Task.CompletedTask : CleanUpAsync(
-        limit => DelCommand.DeletePrefixAsync(session, Session.KeyBytes("prefix", options.Prefix), limit),
+        DeletePrefixAsync,
         $"check: some keys under {options.Prefix} remain; delete them with kvctl del --prefix {options.Prefix}");
 
     private Task RevokeAsync(long lease) => CleanUpAsync(

@@ -28,8 +28,10 @@ internal enum FaultKind
 /// <summary>The options of a check.</summary>
 internal sealed record CheckRunOptions
 {
+    public const int DefaultMaxOperations = 4_000_000;
+
     /// <summary>The most operations of a run. The history is kept in memory, with about 300 bytes each.</summary>
-    public int MaxOperations { get; init; } = 4_000_000;
+    public int MaxOperations { get; init; } = DefaultMaxOperations;
 
     /// <summary>How long the clients run.</summary>
     public required TimeSpan Duration { get; init; }

@@ -108,10 +108,10 @@ internal static class BenchCommand
 
         string? version = options.Target == BenchTarget.RaftStore ? await VersionAsync(session, reachable[0], cancellationToken) : null;
         var run = new BenchRun(options, session.Io.Error, cancellationToken);
-        if (options.Reads && options.Target != BenchTarget.Null && !options.SkipsPreload && !run.Preload())
+        if (options.Reads && options.Target != BenchTarget.Null && !options.SkipsPreload && run.Preload() is var preload && preload.Finished < options.Keys)
         {
             session.Note("bench: the keys to read could not be written");
-            return ExitCode.Unavailable;
+            return preload.IsDenied ? ExitCode.Denied : ExitCode.Unavailable;
         }
 
         BenchResult[] results = [.. options.Clients.Select(run.Run)];
@@ -132,7 +132,7 @@ internal static class BenchCommand
         if (results.Any(result => result.Stats.AnsweredInTime == 0))
         {
             session.Note("bench: no request succeeded in at least one run, so that run measured nothing");
-            return ExitCode.Unavailable;
+            return results.Any(result => result.Stats.IsDenied) ? ExitCode.Denied : ExitCode.Unavailable;
         }
 
         return ExitCode.Ok;

@@ -178,7 +178,7 @@ internal static class ChaosCommand
             await session.Client.Faults.HealAsync(node.Address, cancellationToken);
             return null;
         }
-        catch (RaftStoreException refused)
+        catch (RaftStoreException refused) when (!refused.IsDenied)
         {
             return (refused.Detail ?? refused.Message).TrimEnd('.');
         }

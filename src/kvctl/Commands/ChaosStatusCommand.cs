@@ -55,7 +55,7 @@ internal static class ChaosStatusCommand
             return node.Address is null
                 ? (node, null, "its client address is not known") : (node, await session.Client.Faults.GetAsync(node.Address, cancellationToken), "");
         }
-        catch (RaftStoreException refused)
+        catch (RaftStoreException refused) when (!refused.IsDenied)
         {
             return (node, null, refused.Message.TrimEnd('.'));
         }

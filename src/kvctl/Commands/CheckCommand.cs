@@ -30,6 +30,8 @@ internal static class CheckCommand
         var clients = Setting("--clients", "N", 64, "Number of clients. Each has one request at a time.");
         var keys = Setting("--keys", "N", 10, "Number of keys that are written repeatedly.");
         var rate = Setting("--rate", "N", 0, "The most requests per second; 0 for no limit.");
+        var maxOperations = Setting(
+            "--max-operations", "N", CheckRunOptions.DefaultMaxOperations, "End the run after this many operations. Each takes about 300 bytes of memory.");
         var patience = Setting(
             "--request-timeout", "DURATION", "2s", "How long a client waits for an answer. After that, the outcome of a write is unknown.");
         var report = Setting("--report", "FILE", "check-report.html", "The HTML report to write.");
@@ -38,7 +40,7 @@ internal static class CheckCommand
             "Checks that the cluster is linearizable: runs concurrent clients against all nodes, records every answer, then looks for an order of the "
             + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
         {
-            duration, chaos, script, seed, clients, keys, rate, patience, report, keep,
+            duration, chaos, script, seed, clients, keys, rate, maxOperations, patience, report, keep,
         };
         CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
         {
@@ -53,6 +55,7 @@ internal static class CheckCommand
                 Clients = InRange("--clients", parsed.GetValue(clients), 1, 1000),
                 Keys = InRange("--keys", parsed.GetValue(keys), 1, 1000),
                 Rate = InRange("--rate", parsed.GetValue(rate), 0, 1_000_000),
+                MaxOperations = InRange("--max-operations", parsed.GetValue(maxOperations), 1, 1_000_000_000),
                 RequestTimeout = Durations.Parse("--request-timeout", parsed.GetValue(patience)!),
                 ReportPath = parsed.GetValue(report)!,
                 KeepsKeys = parsed.GetValue(keep),

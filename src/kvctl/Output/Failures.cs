@@ -47,7 +47,7 @@ internal static class Failures
     {
         { Outcome: Outcome.Unknown } => ExitCode.Unknown,
         { Type: RaftStoreException.WrongCluster } => ExitCode.Usage,
-        { Status: 401 or 403 } => ExitCode.Denied,
+        { IsDenied: true } => ExitCode.Denied,
         { Status: 409 or 412 } => ExitCode.ConditionFailed,
         { Status: 404, Type: null } => ExitCode.Unavailable,
         { Status: 404 } => ExitCode.NotFound,

@@ -76,6 +76,18 @@ public sealed class CheckCommandTests : IDisposable
         Assert.Contains("none of the requested faults happened", ran.Text, StringComparison.Ordinal);
     }
 
+    // Defect: it stopped sending without a word, and reported the rest of the run as a time without a write.
+    [Fact]
+    public async Task Check_MaxOperationsReached_EndsAndSaysSo()
+    {
+        using LyingStore store = new(_ => false);
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "200", "--report", _report)
+            .WaitAsync(TimeSpan.FromMinutes(5));
+
+        Assert.True(ran.Code == 0, ran.Error + ran.Text);
+        Assert.Contains("with 200 operations", ran.Text, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Check_CorrectStore_ExitsWith0AndDeletesItsKeys()
     {

@@ -63,6 +63,16 @@ public sealed class FrameBudgetTests
     }
 
     [Fact]
+    public void GrpcClient_CancelsBeforeItsFirstCallIsAdmitted_IsNoFloodAfterwards()
+    {
+        Assert.False(Take(Many(5000, stream => [.. Frame(Headers, stream, 20), .. Frame(Reset, stream, 4)])));
+
+        _budget.NoteGrpcCall();
+
+        Assert.False(_budget.IsFlood);
+    }
+
+    [Fact]
     public void Settings_FewButLong_AreLimited() => Assert.False(Take(Many(5, _ => Frame(Settings, 0, 16_380))));
 
     [Fact]
