@@ -256,7 +256,7 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revision);
-        return await CompactAsync("/v1/compact", "revision", revision, cancellationToken);
+        return await PostRevisionAsync("/v1/compact", "revision", revision, cancellationToken);
     }
 
     /// <summary>Raises the revision above all that another store can have given out, and drops all history. Call it before that store's data and clients
@@ -268,7 +268,7 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<long> BumpRevisionAsync(long aboveRevision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(aboveRevision);
-        return await CompactAsync("/v1/revision/bump", "above", aboveRevision, cancellationToken);
+        return await PostRevisionAsync("/v1/revision/bump", "above", aboveRevision, cancellationToken);
     }
 
     /// <summary>Asks one node, and no other, for its own state.</summary>
@@ -378,7 +378,7 @@ public sealed class RaftStoreClient : IDisposable
     private IAsyncEnumerable<WatchUpdate> WatchAsync(RequestTarget target, WatchOptions? options, CancellationToken cancellationToken) =>
         _runner.WatchAsync(target.Add("progress", WatchRun.ProgressInterval).ToString(), options?.FromRevision, cancellationToken);
 
-    private async Task<long> CompactAsync(string target, string field, long revision, CancellationToken cancellationToken)
+    private async Task<long> PostRevisionAsync(string target, string field, long revision, CancellationToken cancellationToken)
     {
         var call = new Call
         {

@@ -31,8 +31,10 @@ public sealed class FollowerTests
     }
 
     // Defect: the first call kept trying to leave the queue, and deleted the key that the second call had been given.
-    [Fact]
-    public async Task Lock_FailedCallLeavesLate_DoesNotTakeTheLockFromTheNextCall()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Lock_FailedCallLeavesLate_ReleasesTheLockUnlessItWasRetried(bool isRetried)
     {
         using TestCluster cluster = await TestCluster.StartAsync(3, Faults);
         TestNode leader = await cluster.LeaderAsync();
@@ -49,20 +51,20 @@ public sealed class FollowerTests
         await QueueIsAsync("lock/1:1", "lock/2:1");
         await InjectAsync(cut, $$"""{"to":[{{OthersOf(cut)}}],"from":[{{OthersOf(cut)}}],"drop":true}""");
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => failing)).StatusCode);
-        Task<LockResponse> again = LockAsync(etcd, 2);
+        Task again = isRetried ? LockAsync(etcd, 2) : Task.CompletedTask;
         Task<LockResponse> third = LockAsync(etcd, 3);
-        await QueueIsAsync("lock/1:1", "lock/2:2", "lock/3:1");
+        await QueueIsAsync("lock/1:1", isRetried ? "lock/2:2" : "lock/2:1", "lock/3:1");
         await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
         await again;
 
         await cut.Http.SendJsonAsync(HttpMethod.Delete, "/v1/faults", null);
         await cluster.PutAsync(cut, "healed", "");
 
-        // Nothing shows that the failed call has given up. It tries twice a second.
-        await Eventually.PassAsync(TimeSpan.FromSeconds(2));
+        // Nothing shows that a failed call has given up without a change. It tries twice a second.
+        await (isRetried ? Eventually.PassAsync(TimeSpan.FromSeconds(2)) : third);
 
-        Assert.Equal(["lock/2:2", "lock/3:1"], await QueueAsync());
-        Assert.False(third.IsCompleted);
+        Assert.Equal(isRetried ? ["lock/2:2", "lock/3:1"] : (string[])["lock/3:1"], await QueueAsync());
+        Assert.Equal(!isRetried, third.IsCompleted);
 
         static Task<LockResponse> LockAsync(EtcdCaller via, long lease)
             => via.CallAsync(EtcdMethods.Lock, new LockRequest { Name = Bytes("lock"), Lease = lease });

@@ -68,9 +68,9 @@ public sealed class ForkTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Import_IntoANewCluster_ContinuesAboveTheSource(bool isFromEtcd)
+    [InlineData(true, "k")]
+    [InlineData(false, "deleted")]
+    public async Task Import_IntoAClusterWithoutKeys_ContinuesAboveTheSource(bool isFromEtcd, string watched)
     {
         using TestCluster from = await TestCluster.StartAsync(1);
         using TestCluster to = await TestCluster.StartAsync(1);
@@ -83,11 +83,55 @@ public sealed class ForkTests
         string file = Path.Combine(from.Directory, "keys.ndjson");
         await File.WriteAllTextAsync(file, """{"key":"k","value":"49","encoding":"utf8"}""");
         string[] source = isFromEtcd ? ["--from-etcd", from.Nodes[0].ClientAddress, "--once"] : [file];
+        await to.PutAsync(to.Nodes[0], "trial", "");
+        await KvctlAsync("del", "trial", "--endpoints", to.Nodes[0].ClientAddress);
+        using EtcdCaller early = new(new Uri(to.Nodes[0].ClientAddress));
+        using var watch = early.Open(EtcdMethods.Watch);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(watched), StartRevision = last + 1 } });
+        Assert.True((await NextAsync(watch)).Created);
 
         await KvctlAsync(["import", .. source, "--endpoints", to.Nodes[0].ClientAddress]);
 
+        Assert.True(await NextAsync(watch) is { Canceled: true } end && end.CompactRevision > last);
         Assert.True((await to.GetAsync(to.Nodes[0], "k")).ModRevision > last);
         await AssertCompactedAsync(to.Nodes[0], last);
+    }
+
+    // Defect: the import sent no credentials to the cluster that it copies to.
+    [Fact]
+    public async Task Import_IntoAClusterWithUsers_LogsIn()
+    {
+        using TestCluster from = await TestCluster.StartAsync(1);
+        using TestCluster to = await TestCluster.StartAsync(1);
+        await from.PutAsync(from.Nodes[0], "k", "v");
+        using EtcdCaller etcd = new(new Uri(to.Nodes[0].ClientAddress));
+        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "a long password" });
+        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+        string token = Path.Combine(to.Directory, "token");
+        await File.WriteAllTextAsync(
+            token, (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "a long password" })).Token);
+
+        string said = await KvctlAsync(
+            "import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress, "--token-file", token);
+
+        Assert.Contains("both stores are equal", said, StringComparison.Ordinal);
+    }
+
+    // Defect: a bump to the limit was accepted, and then no backup could be restored.
+    [Fact]
+    public async Task Bump_AsHighAsAccepted_LeavesRoomForARestore()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        string backup = Path.Combine(cluster.Directory, "backup.snap");
+        await cluster.PutAsync(node, "k", "v");
+
+        Assert.Equal(400, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 51}}}""")).Status);
+        Assert.Equal(200, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 49}}}""")).Status);
+
+        await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
+        await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", node.PeerAddress);
     }
 
     private static async Task<string> KvctlAsync(params string[] arguments)

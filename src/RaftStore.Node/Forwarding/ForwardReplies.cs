@@ -10,13 +10,25 @@ namespace RaftStore.Node.Forwarding;
 /// asks for it again. Pump thread.</summary>
 internal sealed class ForwardReplies(PumpContext context)
 {
+    /// <summary>How many bytes to encode in one pass. Small requests can have gigabytes of results, and the pump must go on to send heartbeats. No
+    /// connection would take so much at once anyway.</summary>
+    private const int MaxBytesPerPass = 64 << 20;
+
     private readonly List<PeerReplies> _peers = [];
+    private long _passBytes;
 
     public void Add(NodeId to, ulong id, ForwardOutcome outcome, in KvResult result = default)
     {
         ForwardedResult reply = new(id, outcome, result);
         PeerReplies peer = PeerOf(to);
         int bytes = ForwardCodec.BytesOf(reply);
+        if (_passBytes > MaxBytesPerPass && bytes > RecentAnswers.AnswerBytesMax)
+        {
+            reply = new ForwardedResult(id, ForwardOutcome.Unknown, default);
+            bytes = ForwardCodec.BytesOf(reply);
+        }
+
+        _passBytes += bytes;
         if (peer.Bytes > 0 && peer.Bytes + bytes > ForwardCodec.FrameBytes)
         {
             Flush(peer);
@@ -48,6 +60,7 @@ internal sealed class ForwardReplies(PumpContext context)
     /// <summary>Sends everything collected. What cannot be sent is lost until the member asks for it.</summary>
     public void Flush()
     {
+        _passBytes = 0;
         foreach (PeerReplies peer in _peers)
         {
             if (peer.Bytes > 0)

@@ -29,6 +29,9 @@ public sealed record SurvivingState
     /// <summary>The last entry that this node knew to be committed. Nodes learn this late, so later entries may be committed too.</summary>
     public required long CommitIndex { get; init; }
 
+    /// <summary>The last entry that this node is known to have applied when it ran; 0 if none is.</summary>
+    public long AppliedIndex { get; init; }
+
     /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
     public required long CommittedRevision { get; init; }
 
@@ -86,6 +89,7 @@ public sealed record SurvivingState
             Snapshot = replay.Snapshot,
             Last = replay.Applied,
             CommitIndex = log.CommitIndex,
+            AppliedIndex = replay.Checkpoint.Entry.Index,
             CommittedRevision = committedRevision,
             TornBytes = log.TornBytes,
             Quarantine = directory.Quarantine.Read(),

@@ -79,7 +79,7 @@ internal sealed class CallMemory(long bytesMax)
     }
 
     /// <summary>A plain refusal would tell the client that nothing has happened.</summary>
-    private static bool HasWritten(object? response) => response is DeleteRangeResponse
+    private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
             && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
 
@@ -87,8 +87,11 @@ internal sealed class CallMemory(long bytesMax)
     {
         RangeResponse { Kvs: { } items } => SizeOf(items),
         DeleteRangeResponse { PrevKvs: { } items } => SizeOf(items),
-        TxnResponse { Responses: { } parts } => parts.Sum(part =>
-            part.ResponseRange is { } range ? SizeOf(range) : part.ResponseDeleteRange is { } deleted ? SizeOf(deleted) : SizeOf(part.ResponseTxn)),
+        PutResponse { PrevKv: { } item } => item.Key.Length + item.Value.Length,
+        TxnResponse { Responses: { } parts } => parts.Sum(
+            part => SizeOf(part.ResponseRange) + SizeOf(part.ResponseDeleteRange) + SizeOf(part.ResponsePut) + SizeOf(part.ResponseTxn)),
+        LeaseTimeToLiveResponse { Keys: { } keys } => keys.Sum(key => (long)key.Length),
+        LeaseLeasesResponse { Leases: { } leases } => (long)leases.Count * sizeof(long),
         _ => 0,
     };
 

@@ -105,36 +105,43 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         byte[] key = [.. name.Span, .. Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"/{lease:x}"))];
         RequestOp read = new() { RequestRange = new RangeRequest { Key = key } };
         RequestOp put = new() { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease } };
-        TxnResponse entered = await transactions.TxnAsync(call, new TxnRequest
-        {
-            Compare = [new Compare { Key = key, Target = CompareTarget.Create }],
-            Success = [put, read],
-            Failure = [put, read],
-        });
-        KeyValue own = entered.Responses![^1].ResponseRange!.Kvs![0];
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
         call = call with { Cancelled = end.Token };
-        try
+        while (true)
         {
-            await WaitForTurnAsync(call, Under(name), own);
-            return own;
-        }
-        catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
-        {
-            // The caller has gone, or hears that it has no place in the queue. Then its key must not hold up those behind it.
-            // That also holds if they have lost the right to it.
-            ServiceCall leaving = call.Service with { Caller = Caller.Cluster };
-            if (!await TryLeaveAsync(leaving, Under(name), own, mayRelease: own.Version == 1))
+            TxnResponse entered = await transactions.TxnAsync(call, new TxnRequest { Success = [put, read] });
+            KeyValue own = entered.Responses![^1].ResponseRange!.Kvs![0];
+            try
             {
-                _ = Task.Run(() => LeaveAsync(leaving, Under(name), own), CancellationToken.None);
-            }
+                if (await WaitForTurnAsync(call, Under(name), own))
+                {
+                    return own;
+                }
 
-            throw stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
+                // If another call has written the key, its failure may have deleted it. That must not end this call, which joins the queue again.
+                if (await WaitAsync(call, new WatchQuery(KeyRange.Only(key)), own.ModRevision) is not { Version: > 0 })
+                {
+                    throw new RpcException(new Status(StatusCode.Unknown, "mutex: session is expired"));
+                }
+            }
+            catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
+            {
+                // The caller has gone, or hears that it has no place in the queue. Then its key must not hold up those behind it.
+                // That also holds if they have lost the permission for it.
+                ServiceCall leaving = call.Service with { Caller = Caller.Cluster };
+                if (!await TryLeaveAsync(leaving, Under(name), own))
+                {
+                    _ = Task.Run(() => LeaveAsync(leaving, Under(name), own), CancellationToken.None);
+                }
+
+                throw stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
+            }
         }
     }
 
     /// <summary>Waits until a key is the oldest of its queue. It watches only that key and the one before it, so an unlock wakes one caller.</summary>
-    private async Task WaitForTurnAsync(EtcdCall call, KeyRange queue, KeyValue own)
+    /// <returns>False if the key is gone.</returns>
+    private async Task<bool> WaitForTurnAsync(EtcdCall call, KeyRange queue, KeyValue own)
     {
         while (true)
         {
@@ -150,12 +157,12 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             });
             if (last.Kvs is not [var newest, ..] || newest.CreateRevision != own.CreateRevision)
             {
-                throw new RpcException(new Status(StatusCode.Unknown, "mutex: session is expired"));
+                return false;
             }
 
             if (last.Kvs is not [_, var before])
             {
-                return;
+                return true;
             }
 
             using var either = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
@@ -168,13 +175,13 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         }
     }
 
-    /// <summary>Keeps trying to leave after the call has failed. By now the lease's owner may have taken the lock with this key in some other way.</summary>
+    /// <summary>Keeps trying to leave after the call has failed.</summary>
     private async Task LeaveAsync(ServiceCall call, KeyRange queue, KeyValue own)
     {
         for (int i = 0; i < LeavingTriesMax && !stopping.IsCancellationRequested; i++)
         {
             await Task.Delay(LeavingPause, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (await TryLeaveAsync(call, queue, own, mayRelease: false))
+            if (await TryLeaveAsync(call, queue, own))
             {
                 return;
             }
@@ -182,9 +189,9 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     }
 
     /// <summary>Deletes a call's key, unless a later call has written it. All calls with one name and lease share the key.</summary>
-    /// <param name="mayRelease">False if another call may have been given the lock. Then the key stays if it is the oldest.</param>
+    /// <remarks>If an earlier call has written it, that one may have been given the lock. Then the key stays if it is the oldest.</remarks>
     /// <returns>False if the cluster did not answer.</returns>
-    private async Task<bool> TryLeaveAsync(ServiceCall call, KeyRange queue, KeyValue own, bool mayRelease)
+    private async Task<bool> TryLeaveAsync(ServiceCall call, KeyRange queue, KeyValue own)
     {
         RequestOp delete = new() { RequestDeleteRange = new DeleteRangeRequest { Key = own.Key } };
         Compare isOldest = new()
@@ -200,7 +207,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             await transactions.TxnAsync(new EtcdCall(call, CancellationToken.None), new TxnRequest
             {
                 Compare = [new Compare { Key = own.Key, Target = CompareTarget.Mod, ModRevision = own.ModRevision }],
-                Success = [mayRelease ? delete : new RequestOp { RequestTxn = new TxnRequest { Compare = [isOldest], Failure = [delete] } }],
+                Success = [own.Version == 1 ? delete : new RequestOp { RequestTxn = new TxnRequest { Compare = [isOldest], Failure = [delete] } }],
             });
             return true;
         }
@@ -232,8 +239,9 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         });
     }
 
-    /// <summary>Waits for a change after a revision. It also returns if history no longer tells, so the caller must look again.</summary>
-    private async Task WaitAsync(EtcdCall call, WatchQuery query, long afterRevision)
+    /// <summary>Waits for a change after a revision.</summary>
+    /// <returns>The first change, with version 0 for a delete; null if history no longer tells.</returns>
+    private async Task<KvItem?> WaitAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
         (WatchStream? stream, Problem? problem) = await store.WatchAsync(call.Service, query, afterRevision);
         using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
@@ -247,5 +255,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
 
             await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
         }
+
+        return messages is [var first, ..] ? first.Changes[0].Item : null;
     }
 }

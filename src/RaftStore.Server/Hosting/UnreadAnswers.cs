@@ -19,7 +19,7 @@ internal sealed class UnreadAnswers(int placesMax)
     private readonly Dictionary<IPAddress, int> _countByClient = [];
 
     /// <summary>The waiting connections that still have the usual timeout.</summary>
-    private readonly HashSet<ClientOutput> _patient = [];
+    private readonly HashSet<ClientOutput> _withLongTimeout = [];
     private int _count;
 
     /// <summary>The number of places for a process with this much memory: they may use an eighth of it, 128 MiB at most.</summary>
@@ -60,15 +60,15 @@ internal sealed class UnreadAnswers(int placesMax)
             }
 
             _countByClient[connection.Client] = count + 1;
-            _patient.Add(connection);
+            _withLongTimeout.Add(connection);
             if (++_count > PatientMax)
             {
-                foreach (ClientOutput waiting in _patient)
+                foreach (ClientOutput waiting in _withLongTimeout)
                 {
                     waiting.ShortenTimeout();
                 }
 
-                _patient.Clear();
+                _withLongTimeout.Clear();
             }
 
             return true;
@@ -81,7 +81,7 @@ internal sealed class UnreadAnswers(int placesMax)
         lock (_gate)
         {
             _count--;
-            _patient.Remove(connection);
+            _withLongTimeout.Remove(connection);
             if (--_countByClient[connection.Client] == 0)
             {
                 _countByClient.Remove(connection.Client);

@@ -30,7 +30,7 @@ internal sealed class BumpEndpoint(StoreService store, BodyReader bodies, Common
         if (outcome.Problem is null)
         {
             common.Apply(context.Response, outcome.Result.Revision);
-            CompactEndpoint.WriteAnswer(context.Response, outcome.Result.Revision, compactedRevision: outcome.Result.Revision);
+            CompactEndpoint.WriteResponse(context.Response, outcome.Result.Revision, compactedRevision: outcome.Result.Revision);
         }
 
         return outcome.Problem;

@@ -34,12 +34,12 @@ internal sealed class CompactEndpoint(StoreService store, BodyReader bodies, Com
         }
 
         common.Apply(context.Response, outcome.Result.Revision);
-        WriteAnswer(context.Response, outcome.Result.Revision, revision);
+        WriteResponse(context.Response, outcome.Result.Revision, revision);
         return null;
     }
 
     /// <summary>Writes the response to a request that has compacted.</summary>
-    public static void WriteAnswer(HttpResponse response, long revision, long compactedRevision)
+    public static void WriteResponse(HttpResponse response, long revision, long compactedRevision)
     {
         ShortJson body = default;
         body.Append("{\"revision\":"u8);

@@ -83,7 +83,9 @@ internal static class RecoveryReport
         long first = state.Skipped[0].Id.Index;
         long count = state.Last.Index - first + 1;
         output.WriteLine($"Given up: entries {first} to {state.Last.Index}, with {Words.Count(state.SkippedRequests, "request")} of clients.");
-        output.WriteLine("If no member could apply the first of them, none was acknowledged. Otherwise any may have been.");
+        output.WriteLine(state.AppliedIndex >= first
+            ? $"This node has applied entries {first} to {state.AppliedIndex} before, so their writes were probably acknowledged."
+            : "If no member could ever apply the first of them, none was acknowledged. Otherwise any may have been.");
         foreach (SkippedEntry entry in state.Skipped)
         {
             output.WriteLine($"  entry {entry.Id.Index} of term {entry.Id.Term}: {entry.Description}");

@@ -140,7 +140,10 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
             {
                 // This node may be behind, and the claim over. Only the log knows. And a new holder needs its whole time to live.
                 ChangeOutcome renewed = await store.RenewLeaseAsync(call with { Caller = Caller.Cluster }, claim.Lease);
-                if (renewed.Problem?.Type == ProblemType.LeaseNotFound)
+
+                // A lease that has keys outlives its claim.
+                bool isClaimGone = renewed.Problem is null && host.Replica!.View?.Table<LocksView>().Find(claim.Name, claim.Lease) is null;
+                if (isClaimGone || renewed.Problem?.Type == ProblemType.LeaseNotFound)
                 {
                     return null;
                 }

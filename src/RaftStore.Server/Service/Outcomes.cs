@@ -84,6 +84,8 @@ internal static class Outcomes
         KvStatus.SessionExpired => new Problem(ProblemType.SessionExpired,
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
             + "Read what is there, open a new session (POST /v1/sessions), and go on with it. If you meant no session, use a key that is not NUMBER.NUMBER."),
+
+        // Its version is 1 if the failure branch ran; see KvResult.Within.
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
             result.Version == 0
                 ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."

@@ -214,12 +214,14 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (read.View!.Rules < RulesVersion.V2)
         {
-            return new ChangeOutcome(default, new Problem(ProblemType.NotCaughtUp,
+            return new ChangeOutcome(default, new Problem(ProblemType.NotProposed,
                 "Not every member is known to support this yet. Start or upgrade all members, and try again."));
         }
 
+        // A repeated request makes another command, because the clock has moved. So it bumps again, which does no harm.
+        call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        return HistoryFork.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision
+        return HistoryFork.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= HistoryFork.MaxRequested
             ? await WriteAsync(call, new BumpRevisionCommand(revision))
             : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, HistoryFork.TooHigh));
     }

@@ -36,6 +36,7 @@ public readonly record struct NodeFailure(int ExitCode, string Line)
             Invariant,
             $"A safety rule is broken: {broken.Message}. The node stopped before it could do harm. Copy its data directory before you start it again, and "
                 + $"please report this with the log."),
+        ApplyException { InnerException: OutOfMemoryException cause } failed => new NodeFailure(Invariant, $"{failed.Message}: {From(cause).Line}"),
         ApplyException failed => new NodeFailure(Invariant, Describe(failed)),
         KvInvariantException broken => new NodeFailure(
             Invariant,
@@ -58,7 +59,7 @@ public readonly record struct NodeFailure(int ExitCode, string Line)
         string advice = cause switch
         {
             UnknownCommandException => $"{cause.Message}. If a newer version wrote it, start that version.",
-            KvInvariantException or OutOfMemoryException => From(cause).Line,
+            KvInvariantException => From(cause).Line,
             _ => $"{cause.GetType().Name}: {cause.Message.TrimEnd('.')}. This is a bug; please report it with the log.",
         };
         return string.Create(CultureInfo.InvariantCulture,

@@ -9,6 +9,9 @@ namespace RaftStore.Server.Watches;
 /// <summary>One watch, for any API: every change of its keys, once and in order. One caller at a time; dispose of it at the end.</summary>
 internal sealed class WatchStream : IDisposable
 {
+    /// <summary>How often a watch that begins at a future revision looks whether a bump has skipped it.</summary>
+    private const int FutureCheckIntervalMs = 1000;
+
     private readonly NodeHost _host;
     private readonly WatchHub _hub;
     private readonly WatchGroup _group;
@@ -17,6 +20,8 @@ internal sealed class WatchStream : IDisposable
     private readonly LinkedListNode<WatchStream> _member;
     private readonly ITimer _timer;
     private readonly int _stallsAtStart;
+    private readonly long _revisionLeadAtStart;
+    private bool _isInFuture;
     private TaskCompletionSource _woken = NewSignal();
     private AuthView _rules;
     private long _handled;
@@ -39,6 +44,8 @@ internal sealed class WatchStream : IDisposable
         _timer = TimeProvider.System.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _group = hub.Join(query, view);
         _stallsAtStart = hub.Stalls;
+        _revisionLeadAtStart = RevisionLead(view);
+        _isInFuture = after > view.Revision;
         Revision = after;
         _handled = after;
     }
@@ -129,6 +136,9 @@ internal sealed class WatchStream : IDisposable
         _place.Dispose();
     }
 
+    /// <summary>An entry makes at most one revision, so only a bump raises this.</summary>
+    private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
+
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
@@ -139,9 +149,22 @@ internal sealed class WatchStream : IDisposable
     private bool TryRead(List<WatchMessage> into, out int retryMs)
     {
         // In this order: what is published in between is found now, or wakes this watch.
-        retryMs = int.MaxValue;
+        retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
-        if (_group.TryRead(_member, into, out bool hasAll))
+        bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
+        if (_isInFuture && _host.Replica!.View is { } latest && latest.Revision >= Revision)
+        {
+            _isInFuture = false;
+            if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
+            {
+                // Its revision was one of another store, whose data is being imported.
+                into.Clear();
+                ResumeAt = latest.WatchableRevision;
+                return true;
+            }
+        }
+
+        if (isInGroup)
         {
             CheckRights(_host.Replica!.View);
             Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));

@@ -40,7 +40,16 @@ public sealed class CheckpointFile : IDisposable
         }
 
         Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];
-        SlotFile.Open(files, PathIn(directory), Magic, cluster, payload).Dispose();
+        try
+        {
+            SlotFile.Open(files, PathIn(directory), Magic, cluster, payload).Dispose();
+        }
+        catch (DataDirectoryException damage)
+        {
+            throw new DataDirectoryException(
+                damage.Path, damage.OffsetBytes, damage.Finding, "This file holds no data. Delete it to go on without checking the replay of the log");
+        }
+
         EntryId entry = new(BinaryPrimitives.ReadInt64LittleEndian(payload), BinaryPrimitives.ReadInt64LittleEndian(payload[8..]));
         return new Checkpoint(entry, BinaryPrimitives.ReadUInt128LittleEndian(payload[16..]));
     }

@@ -19,7 +19,7 @@ internal static class EtcdImportCommand
     {
         KeySpan range = KeySpan.OfPrefix(options.Prefix);
         using EtcdClient source = new(options.Source, EtcdAccess.Read(session.Io.Environment), session.Timeout);
-        using EtcdClient target = new(session.Endpoints, new EtcdAccess(session.Tls, User: null), session.Timeout);
+        using EtcdClient target = new(session.Endpoints, EtcdAccess.Of(session), session.Timeout);
         LeaseCopies leases = new(source, target, copiesUnused: options.Prefix.Length == 0);
         EtcdImport import = new(session, source, target, range, leases);
         using CancellationTokenSource end = new();
@@ -27,6 +27,7 @@ internal static class EtcdImportCommand
         try
         {
             await source.LogInAsync(cancellationToken);
+            await target.LogInAsync(cancellationToken);
             RangeResponse first = await source.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
             RangeResponse there = await target.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
             if (first.Header!.ClusterId == there.Header!.ClusterId)

@@ -95,7 +95,7 @@ internal static class ImportCommand
 
                 if (written == 0 && batch.Count == 0)
                 {
-                    await BumpIfNewAsync(session, key, cancellationToken);
+                    await BumpIfEmptyAsync(session, cancellationToken);
                 }
 
                 batch.Add(key, value);
@@ -127,22 +127,25 @@ internal static class ImportCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>A store that was never written takes the place of the file's source. One with data keeps its history.</summary>
-    /// <param name="key">A key that the caller is about to write.</param>
-    private static async Task BumpIfNewAsync(Session session, byte[] key, CancellationToken cancellationToken)
+    /// <summary>A store without keys takes the place of the file's source. One with keys keeps its history.</summary>
+    private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
     {
+        string reason = "the store has keys already";
         try
         {
-            Transaction read = new() { Success = { Operation.Get(key) } };
-            if ((await session.Client.TransactAsync(read, cancellationToken)).Revision == 1)
+            ListOptions one = new() { PageSize = 1, KeysOnly = true };
+            if ((await session.Client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Items.Count == 0)
             {
                 await session.Client.BumpRevisionAsync(aboveRevision: 0, cancellationToken);
+                return;
             }
         }
         catch (RaftStoreException refused) when (refused.Status is 403 or 404)
         {
-            session.Note("the revision could not be raised, which needs the permission 'settings'. Restart any clients that move here from another store");
+            reason = refused.Detail?.TrimEnd('.') ?? "the server cannot do it";
         }
+
+        session.Note($"the revision is not raised ({reason}). Restart any clients that move here from another store");
     }
 
     private static async Task<int> WriteAsync(RaftStoreClient client, SortedDictionary<byte[], byte[]> batch, CancellationToken cancellationToken)

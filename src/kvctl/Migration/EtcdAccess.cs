@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Text;
 using Grpc.Net.Client;
 using RaftStore.Kvctl.CommandLine;
 
@@ -10,6 +11,14 @@ namespace RaftStore.Kvctl.Migration;
 internal sealed record EtcdAccess(SslClientAuthenticationOptions? Tls, string? User)
 {
     private static readonly TimeSpan PingDelay = TimeSpan.FromSeconds(5);
+
+    /// <summary>The token to send if there is no <see cref="User"/>; null for none.</summary>
+    public string? Token { get; init; }
+
+    /// <summary>The credentials that <c>kvctl</c> itself was given.</summary>
+    public static EtcdAccess Of(Session session) => session.Authorization is { Scheme: "Basic", Parameter: { } user }
+        ? new EtcdAccess(session.Tls, Encoding.UTF8.GetString(Convert.FromBase64String(user)))
+        : new EtcdAccess(session.Tls, User: null) { Token = session.Authorization?.Parameter };
 
     /// <summary>Reads the variables that <c>etcdctl</c> uses.</summary>
     /// <exception cref="UsageException">A file cannot be used.</exception>

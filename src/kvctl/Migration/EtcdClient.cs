@@ -17,7 +17,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(300);
 
     private readonly GrpcChannel[] _channels = [.. endpoints.Select(access.Connect)];
-    private Metadata _headers = [];
+    private Metadata _headers = access.Token is { } token ? new Metadata { { "token", token } } : [];
     private int _current;
 
     /// <summary>Its addresses, for messages.</summary>

@@ -117,10 +117,11 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             long revision = await session.Client.BumpRevisionAsync(sourceRevision, cancellationToken);
             session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
         }
-        catch (Client.RaftStoreException unsupported) when (unsupported.Status == 404)
+        catch (Client.RaftStoreException refused) when (refused.Status is 403 or 404)
         {
-            session.Note($"{target.Name} cannot raise its revision above {sourceRevision}. Restart every program that remembers revisions after the move, "
-                + "or restore the copy with etcdutl snapshot restore --bump-revision N --mark-compacted");
+            session.Note($"{target.Name} did not raise its revision above {sourceRevision}. Restart every program that remembers revisions after the move, "
+                + (refused.IsDenied
+                    ? "or import as a user who may change settings" : "or restore the copy with etcdutl snapshot restore --bump-revision N --mark-compacted"));
         }
     }
 

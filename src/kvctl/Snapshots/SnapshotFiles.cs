@@ -20,8 +20,6 @@ internal sealed record RestoreTarget(string Data, string Name, string Peer, long
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
 {
-    public const string BumpHelp = NewCluster.BumpHelp;
-
     public static int Inspect(Session session, string file) => WithFile(session, file, kept =>
     {
         if (EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file))
@@ -161,7 +159,7 @@ internal static class SnapshotFiles
     private static string Restored(NewCluster plan, RestoreTarget target, KeptSnapshot kept) => string.Create(CultureInfo.InvariantCulture, $"""
         restored revision {kept.Facts.Revision} of cluster {kept.Cluster}: {Words.Count(kept.Facts.Keys, "key")}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
-        all earlier revisions are compacted, so clients that remember one read the store again
+        all earlier revisions are compacted
         start it:  {plan.StartCommand(target.Data)}
 
         """);

@@ -109,7 +109,7 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_WatchMissesWrites_ExitsWith6()
     {
         using LyingStore store = new(_ => false) { WatchesMissChanges = true };
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--clients", "4", "--rate", "500", "--report", _report);
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "500", "--report", _report);
 
         Assert.Equal(6, ran.Code);
         Assert.StartsWith("linearizable, but a watch missed a write", ran.Text, StringComparison.Ordinal);

@@ -43,6 +43,7 @@ public sealed class ImportCommandTests
             .Select(character => (byte)character).ToArray(), isTerminal: false, _ => null);
 
         Assert.Equal((0, "imported 2 keys\n"), (ran.Code, ran.Text));
+        Assert.Contains("the revision is not raised (the store has keys already)", ran.Error, StringComparison.Ordinal);
         Assert.Equal(["1", "2"], server.Requests.Skip(1).Select(request => request.BodyText));
     }
 
@@ -67,7 +68,7 @@ public sealed class ImportCommandTests
         Assert.Contains("complete", (await Shell.RunAsync(["completion", "bash"], [], isTerminal: false, _ => null)).Text, StringComparison.Ordinal);
     }
 
-    /// <summary>An import first reads the revision.</summary>
-    private static Reply AsUsedStore(ScriptedRequest request, string response) => Reply.Json(200,
-        request.BodyText.Contains("get", StringComparison.Ordinal) ? """{"succeeded":true,"revision":2,"responses":[{"get":{"items":[]}}]}""" : response);
+    /// <summary>An import first looks whether the store has keys.</summary>
+    private static Reply AsUsedStore(ScriptedRequest request, string response) => Reply.Json(200, request.Method == "GET"
+        ? """{"revision":2,"count":1,"more":false,"items":[{"key":"eA==","createRevision":2,"modRevision":2,"version":1}]}""" : response);
 }

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Harness;
 
@@ -25,6 +26,22 @@ public sealed class LostAnswerTests
         cluster.Run(SoonMs);
         Assert.All(writes, write => Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(write)));
         Assert.Equal(proposals + writes.Length, leader.Replica.Counters.Proposals);
+    }
+
+    // Defect: the leader encoded gigabytes of results in one pass, sent no heartbeat meanwhile, and was deposed.
+    [Fact]
+    public void Results_TooLargeForOnePass_AreUnknownWithoutBeingSent()
+    {
+        TestCluster cluster = new(3);
+        (TestNode leader, TestNode follower) = Elect(cluster);
+        cluster.Await(cluster.Write(leader, "large", new string('x', 1 << 20)));
+        byte[] put = PutCommand.Encode("large"u8, "v"u8, new KvCondition(KvConditionKind.NotExists, 0), wantsPrevious: true);
+
+        ValueTask<WriteOutcome>[] writes =
+            [.. Enumerable.Range(0, 200).Select(_ => follower.Replica.WriteAsync(put, cluster.NowMs + TestCluster.WriteTimeoutMs))];
+        cluster.Run(SoonMs);
+
+        Assert.InRange(writes.Count(write => TestCluster.Result(write).Certainty == WriteCertainty.Unknown), 1, 150);
     }
 
     [Fact]

@@ -40,12 +40,27 @@ public sealed class NewClusterTests
 
         // A minute at 100,000 writes a second.
         Assert.True(HistoryFork.Above(2, first.AddMinutes(1).ToUnixTimeMilliseconds()) > once + 6_000_000);
-        Assert.Equal(once + 1_000_000_000, HistoryFork.Above(once, first.ToUnixTimeMilliseconds()));
         Assert.Equal(1_000_000_002, HistoryFork.Above(2, unixTimeMs: 0));
         Assert.True(HistoryFork.Above(2, first.AddYears(13).ToUnixTimeMilliseconds()) < 100_000_000_000_000);
     }
 
+    // Defect: for 83 minutes after a fork, every restore of a backup continued from the same revision.
     [Theory]
+    [InlineData(5)]
+    [InlineData(HistoryFork.MaxRequested)]
+    public void Above_BackupOfAForkedHistory_RisesWithTheClock(long revisionsSinceFork)
+    {
+        long forkMs = new DateTimeOffset(2026, 12, 1, 0, 0, 0, TimeSpan.Zero).ToUnixTimeMilliseconds();
+        long last = HistoryFork.Above(2, forkMs)!.Value + revisionsSinceFork;
+
+        long first = HistoryFork.Above(last, forkMs + 1000)!.Value;
+
+        Assert.True(first > last + 100_000);
+        Assert.True(HistoryFork.Above(last, forkMs + 2000) > first + 100_000);
+    }
+
+    [Theory]
+    [InlineData(2, HistoryFork.MaxRequested + 1, null)]
     [InlineData(2, 0L, 2L)]
     [InlineData(2, 5L, 7L)]
     [InlineData(2, long.MaxValue, null)]

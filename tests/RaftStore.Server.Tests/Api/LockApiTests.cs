@@ -74,6 +74,25 @@ public sealed class LockApiTests(OneNode node)
         Assert.Equal((long)held["token"]!, (long)(await OkAsync(node.Client.GetAsync(target)))["token"]!);
     }
 
+    // Defect: the claim ended while its lease lived on. The first request did not notice, and waited for a free lock until its time was over.
+    [Fact]
+    public async Task Lock_OtherRequestEndsAClaimWhoseLeaseHasKeys_FirstJoinsAgain()
+    {
+        string target = "/v1/locks/" + OneNode.Key();
+        JsonNode before = await OkAsync(PostAsync(target, """{"ttl":"60s"}"""));
+        Task<HttpResponseMessage> first = PostAsync(target, """{"ttl":"9s","wait":"60s","owner":"me"}""");
+        await WaitingAsync(target, 1);
+        JsonNode leases = await OkAsync(node.Client.GetAsync("/v1/leases"));
+        long lease = leases["leases"]!.AsArray().Where(one => (string?)one!["ttl"] == "9s")
+            .Max(one => long.Parse((string)one!["id"]!, CultureInfo.InvariantCulture));
+        await OkAsync(PutAsync($"{OneNode.Key()}?lease={lease}", "v"));
+
+        await ProblemAssert.IsAsync(ProblemType.LockHeld, await PostAsync(target, """{"ttl":"9s","wait":"10ms","owner":"me"}"""));
+        await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={before["token"]}"));
+
+        await OkAsync(first);
+    }
+
     [Fact]
     public async Task Lock_RepeatedWithIdempotencyKey_GivesTheFirstResultAndNoOtherLock()
     {

@@ -28,6 +28,19 @@ public sealed class CallMemoryTests
         memory.Count(second.Context, Answer(60_000));
     }
 
+    // Defect: these were not counted, and 120 requests for a lease's keys ran a node out of memory.
+    [Fact]
+    public void Response_KeysOfALeaseOrAPreviousValue_IsCounted()
+    {
+        CallMemory memory = new(Limit);
+        memory.Count(new Request().Context, Answer(60_000));
+        PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[60_000] } };
+
+        Assert.Throws<RpcException>(() => memory.Count(new Request().Context, new LeaseTimeToLiveResponse { Keys = [new byte[60_000]] }));
+        Assert.Throws<RpcException>(() => memory.Count(new Request().Context, put));
+        Assert.Throws<RpcException>(() => memory.Count(new Request().Context, new TxnResponse { Responses = [new ResponseOp { ResponsePut = put }] }));
+    }
+
     [Fact]
     public void Answer_LongerThanTheLimit_IsGivenIfItIsAlone() => new CallMemory(Limit).Count(new Request().Context, Answer(2 * Limit));
 

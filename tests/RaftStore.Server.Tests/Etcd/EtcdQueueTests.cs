@@ -52,6 +52,38 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable
         Assert.Equal("two", Text((await _etcd.CallAsync(EtcdMethods.Leader, new LeaderRequest { Name = name })).Kv!.Value));
     }
 
+    // Defect: the other call heard that its session had expired.
+    [Fact]
+    public async Task Lock_OtherCallWithTheSameLeaseFails_KeepsWaiting()
+    {
+        string name = OneNode.Key();
+        LockResponse first = await _etcd.CallAsync(EtcdMethods.Lock, new LockRequest { Name = Bytes(name) });
+        LockRequest request = new() { Name = Bytes(name), Lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id };
+        Task<LockResponse> staying = _etcd.CallAsync(EtcdMethods.Lock, request);
+        long created = (await WaiterAsync(key => key.Version == 1)).CreateRevision;
+        Task<LockResponse> gone;
+        using (EtcdCaller other = new(node.BaseAddress))
+        {
+            gone = other.CallAsync(EtcdMethods.Lock, request);
+            await WaiterAsync(key => key.Version == 2);
+        }
+
+        await Assert.ThrowsAsync<RpcException>(() => gone);
+        KeyValue again = await WaiterAsync(key => key.CreateRevision > created);
+        await _etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
+
+        Assert.Equal(Text(again.Key), Text((await staying).Key));
+
+        async Task<KeyValue> WaiterAsync(Func<KeyValue, bool> isAwaited)
+        {
+            KeyValue? found = null;
+            await TestServer.UntilAsync(
+                async () => (found = (await _etcd.ListAsync(name + "/")).Kvs!.Find(key => key.Lease == request.Lease && isAwaited(key))) is not null,
+                "the waiter's key has changed");
+            return found!;
+        }
+    }
+
     // Defect: 256 waiting calls filled the connection, and no Unlock got in.
     [Fact]
     public async Task Lock_HundredsOfCallersOnOneConnection_AllGetTheirTurn()

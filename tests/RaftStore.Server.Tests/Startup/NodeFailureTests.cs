@@ -22,6 +22,10 @@ public sealed class NodeFailureTests
         { new IOException("Cannot listen for peers on a:1"), 2, "Cannot listen" },
     };
 
+    [Fact]
+    public void Failure_OutOfMemoryInAnEntry_DoesNotAdviseGivingItUp() => Assert.DoesNotContain(
+        "--before-entry", NodeFailure.From(new Node.ApplyException(new EntryId(9, 2), new InsufficientMemoryException())).Line, StringComparison.Ordinal);
+
     [Theory]
     [MemberData(nameof(Failures), DisableDiscoveryEnumeration = true)]
     public void Failure_EachKind_HasExitCodeAndAdvice(Exception exception, int exitCode, string text)
