@@ -119,14 +119,14 @@ public sealed class Replica
 
     /// <summary>Completes once <see cref="View"/> has reached that revision.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
-    public ValueTask<RefusalReason> WaitForRevisionAsync(long revision, long deadlineMs)
+    public ValueTask<RefusalReason> WaitForRevisionAsync(long revision, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool)
     {
         if (revision <= View?.Revision)
         {
             return ValueTask.FromResult(Status.Divergence is null ? RefusalReason.None : RefusalReason.Diverged);
         }
 
-        return EnqueueRead(revision, deadlineMs, ResumeOn.ThreadPool);
+        return EnqueueRead(revision, deadlineMs, resumeOn);
     }
 
     /// <summary>Asks the leader about every member. Without a leader, returns what this node knows.</summary>

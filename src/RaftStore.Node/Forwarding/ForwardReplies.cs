@@ -46,15 +46,23 @@ internal sealed class ForwardReplies(PumpContext context)
     public void Note(NodeId to, in ForwardedResult answer) => PeerOf(to).Recent.Add(answer);
 
     /// <summary>Sends the known answers to the writes that a member asks about. They go over the heartbeats' channel, because the other one may be
-    /// broken or full.</summary>
+    /// broken or full. But "unknown" must not overtake the real answer, which may only be slow.</summary>
     public void SendAgain(ForwardQuestion question)
     {
         RecentAnswers recent = PeerOf(question.From).Recent;
         List<ForwardedResult> answers = [.. question.Ids.Select(recent.Find).OfType<ForwardedResult>()];
+        foreach (ForwardedResult unknown in answers.Where(IsUnknown))
+        {
+            Add(question.From, unknown.Id, ForwardOutcome.Unknown);
+        }
+
+        answers.RemoveAll(IsUnknown);
         if (answers.Count > 0)
         {
             Send(question.From, PeerChannel.Control, FrameKind.ForwardRecall, answers);
         }
+
+        static bool IsUnknown(ForwardedResult answer) => answer.Outcome == ForwardOutcome.Unknown;
     }
 
     /// <summary>Sends everything collected. What cannot be sent is lost until the member asks for it.</summary>

@@ -35,6 +35,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>How long it gathers changes at most, in milliseconds.</summary>
     private const int GatherMsMax = 250;
 
+    /// <summary>With at most this many watches, a lone revision is handed out on the pump's thread. That saves two thread switches.</summary>
+    private const int MaxWatchesOnPump = 64;
+
     /// <summary>Whoever holds it may use the index and the lists below, and let watches join and leave.</summary>
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
@@ -52,6 +55,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private long _backlogBytes;
     private long _openRevision;
     private long _seen;
+    private int _watches;
     private bool _isFollowing;
     private long _nextCheckMs;
     private WatchStall _suspected;
@@ -90,6 +94,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
             }
 
             group.Join();
+            _watches++;
             return group;
         }
     }
@@ -100,6 +105,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         lock (_gate)
         {
             group.Leave(member);
+            _watches--;
             if (group.Members == 0)
             {
                 _index.Remove(group);
@@ -133,10 +139,14 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <returns>False if there are no more watches, or the node is stopping.</returns>
     private async Task<bool> FollowOnceAsync(Replica replica)
     {
-        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs);
+        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ResumeOn.Pump);
         if (reason is not (RefusalReason.None or RefusalReason.TimedOut))
         {
             await Task.Delay(RetryMs);
+        }
+        else if (replica.View?.Revision > Seen + 1 || Volatile.Read(ref _watches) > MaxWatchesOnPump)
+        {
+            await Task.Yield();
         }
 
         lock (_gate)

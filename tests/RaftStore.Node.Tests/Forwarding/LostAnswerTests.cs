@@ -44,6 +44,30 @@ public sealed class LostAnswerTests
         Assert.InRange(writes.Count(write => TestCluster.Result(write).Certainty == WriteCertainty.Unknown), 1, 150);
     }
 
+    // Defect: a long result is not kept, so the leader said "unknown" on the other channel while the result was still on its way.
+    [Fact]
+    public void Result_LongAndSlow_IsStillDelivered()
+    {
+        TestCluster cluster = new(3);
+        (TestNode leader, TestNode follower) = Elect(cluster);
+        cluster.Await(cluster.Write(leader, "a", new string('x', 10_000)));
+        List<byte[]> slow = [];
+        cluster.Filter = (_, _, _, frame) =>
+        {
+            bool isHeld = frame[12] == (byte)FrameKind.ForwardResponse;
+            slow.AddRange(isHeld ? [[.. frame]] : []);
+            return !isHeld;
+        };
+
+        ValueTask<WriteOutcome> write =
+            follower.Replica.WriteAsync(PutCommand.Encode("a"u8, "v"u8, wantsPrevious: true), cluster.NowMs + TestCluster.WriteTimeoutMs);
+        cluster.Run(SoonMs);
+        cluster.Filter = null;
+        slow.ForEach(frame => cluster.Replay(leader.Id, follower.Id, PeerChannel.Bulk, frame));
+
+        Assert.Equal(10_000, cluster.Await(write).Result.Previous?.Value.Length);
+    }
+
     [Fact]
     public void Answers_ConnectionHangs_ArriveOnTheHeartbeatsChannel()
     {
