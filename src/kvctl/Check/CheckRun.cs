@@ -74,7 +74,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         if (load.IsFull)
         {
             troubles.Add(string.Create(CultureInfo.InvariantCulture,
-                $"ended after {drivenUs / UnitsPerSecond} s with {options.MaxOperations} operations. For a longer run, lower --rate or raise --max-operations"));
+                $"ended after {drivenUs / UnitsPerSecond} s with {options.MaxOperations} operations. To run longer, lower --rate or raise --max-operations"));
         }
 
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
