@@ -37,8 +37,8 @@ internal static class ImportCommand
         var command = new Command(
             "import",
             "Writes the keys and values of a file, up to 100 keys at once. Each line is a JSON object with \"key\" and \"value\", and \"encoding\": utf8 for "
-            + "plain strings, or base64. Existing keys are replaced; others stay. If it stops halfway, run it again. An import into a new cluster, and "
-            + "every import from etcd, first raises the revision and compacts all history, so that clients who move read everything again.")
+            + "plain strings, or base64. Existing keys are replaced; others stay. If it stops halfway, run it again. An import into a store without keys, "
+            + "and every import from etcd, first raises the revision and compacts all history, so that clients who move read everything again.")
         { file, etcd, prefix, once, delete };
         CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
         {
