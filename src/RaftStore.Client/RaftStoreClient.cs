@@ -264,7 +264,7 @@ public sealed class RaftStoreClient : IDisposable
     /// <param name="aboveRevision">The last revision that is known of the other store; 0 if none is.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>
-    /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^52. Status 503: a member has not been upgraded.</exception>
+    /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^50. Status 503: a member has not been upgraded.</exception>
     public async Task<long> BumpRevisionAsync(long aboveRevision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(aboveRevision);
