@@ -1,6 +1,7 @@
 using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 
 namespace RaftStore.Benchmarks;
 
@@ -29,6 +30,8 @@ public class StoreBenchmarks
         _keys = [.. Enumerable.Range(0, Keys).Select(Payloads.Key)];
         byte[] value = Payloads.Bytes(ValueBytes, 1);
         _puts = [.. _keys.Select(key => PutCommand.Encode(key, value))];
+        _store.Apply(++_index, 0, new UpgradeRulesCommand(RulesVersion.Latest).Encode().Span);
+        _store.Apply(++_index, 0, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 4L * Keys * ValueBytes)]));
         foreach (byte[] put in _puts)
         {
             _store.Apply(++_index, 0, put);
@@ -41,7 +44,7 @@ public class StoreBenchmarks
     [Benchmark]
     public long PutAndPublish()
     {
-        // Cluster time advances as in production, so that old history is dropped along the way.
+        // History soon reaches its share of the quota, so that it is dropped and reclaimed along the way.
         KvResult result = _store.Apply(++_index, _index, _puts[Next()]);
         _store.Publish();
         return result.Revision;
@@ -64,15 +67,17 @@ public class StoreBenchmarks
     [Benchmark]
     public bool Get()
     {
-        KvView view = _store.Current;
-        return view.TryGet(_keys[Next()], view.Revision, out _);
+        using KvReader reader = _store.OpenReader()!;
+        return reader.TryGet(_keys[Next()], reader.View.Revision, out _);
     }
 
+    /// <summary>A page with its count, as Kubernetes reads.</summary>
     [Benchmark]
-    public int List100()
+    public long List100()
     {
-        KvView view = _store.Current;
-        return view.List(new KeyRange(_keys[Next()], null), view.Revision, ListedKeys, 1 << 20, reverse: false).Items.Count;
+        using KvReader reader = _store.OpenReader()!;
+        RangeCursor cursor = reader.Read(new RangeQuery(KeyRange.From(_keys[Next()])) { Limit = ListedKeys });
+        return cursor.Items().Count() + cursor.Count();
     }
 
     private int Next()

@@ -1,19 +1,19 @@
 using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
-using RaftStore.Kv.Index;
-using RaftStore.Kv.Versions;
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Benchmarks;
 
-/// <summary>The copy-on-write B+tree alone. The shorter an epoch, the more of the tree each put copies.</summary>
+/// <summary>The storage engine alone: its B+tree over the arena, without commands, hashes and locks.</summary>
 public class TreeBenchmarks
 {
-    private const int RangeKeys = 100;
+    private const int ChangesSince = 1000;
 
-    private VersionTree _tree = new();
-    private TreeRoot _root;
+    private readonly byte[] _value = Payloads.Bytes(100, 1);
+    private VersionStore _store = null!;
     private byte[][] _keys = [];
-    private VersionedKey[] _entries = [];
+    private long _revision;
     private int _next;
 
     [Params(10_000, 1_000_000)]
@@ -22,56 +22,49 @@ public class TreeBenchmarks
     [GlobalSetup]
     public void Setup()
     {
-        _tree = new VersionTree();
+        _store = new VersionStore();
         _keys = [.. Enumerable.Range(0, Keys).Select(Payloads.Key)];
-        byte[] value = Payloads.Bytes(100, 1);
-        _entries = [.. _keys.Select((key, number) => new VersionedKey(new KeyVersion(key, value, new VersionStamp(number + 1, number + 1, 1, 0, 0)), null))];
-        foreach (VersionedKey entry in _entries)
+        for (int i = 0; i < Keys + ChangesSince; i++)
         {
-            _tree.Insert(entry);
+            Put();
         }
-
-        _root = _tree.Freeze();
     }
 
-    /// <summary>One epoch per put: every node on the path is copied.</summary>
+    [GlobalCleanup]
+    public void Cleanup() => _store.Dispose();
+
+    /// <summary>A put in the steady state: one old version goes, and sparse segments are emptied.</summary>
     [Benchmark]
-    public long PutAlone()
+    public void PutAndReclaim()
     {
-        VersionedKey entry = _entries[Next()];
-        _tree.Replace(entry, entry);
-        return _tree.Freeze().LiveCount;
-    }
-
-    /// <summary>One epoch for 64 puts, as in a batch.</summary>
-    [Benchmark(OperationsPerInvoke = 64)]
-    public long PutInBatches()
-    {
-        for (int i = 0; i < 64; i++)
+        Put();
+        while (_store.HasEventsBefore(_revision - ChangesSince))
         {
-            VersionedKey entry = _entries[Next()];
-            _tree.Replace(entry, entry);
+            _store.ReclaimOldestEvent();
         }
 
-        return _tree.Freeze().LiveCount;
+        while (_store.IsFragmented(divisor: 4))
+        {
+            _store.MoveOneVersion();
+        }
     }
 
     [Benchmark]
-    public bool Get() => _root.Find(_keys[Next()]).IsPresent;
+    public bool Get() => _store.Find(_keys[Next()]).IsLive;
 
     [Benchmark]
-    public long Range100()
-    {
-        var cursor = new TreeCursor(_root);
-        long revisions = 0;
-        int seen = 0;
-        for (bool isThere = cursor.SeekFrom(_keys[Next()]); isThere && seen < RangeKeys; isThere = cursor.MoveNext())
-        {
-            revisions += cursor.Current.Newest.ModRevision;
-            seen++;
-        }
+    public long CountRest() => _store.Count(KeyRange.From(_keys[Next()]), ChangeId.Latest);
 
-        return revisions;
+    /// <summary>The same at a revision that is a thousand changes old.</summary>
+    [Benchmark]
+    public long CountRestEarlier() => _store.Count(KeyRange.From(_keys[Next()]), ChangeId.EndOf(_revision - ChangesSince));
+
+    private void Put()
+    {
+        byte[] key = _keys[Next()];
+        VersionedKey was = _store.Find(key);
+        _revision++;
+        _store.Append(was, key, _value, new VersionStamp(was.Live?.CreateRevision ?? _revision, _revision, (was.Live?.Version ?? 0) + 1, 0, 0));
     }
 
     private int Next()

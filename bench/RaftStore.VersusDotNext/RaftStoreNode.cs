@@ -56,9 +56,8 @@ internal sealed class RaftStoreNode : IContender
     {
         get
         {
-            KvView view = _replica.View!;
-            KvPage all = view.List(KeyRange.From(default), view.Revision, int.MaxValue, long.MaxValue, reverse: false);
-            return [.. all.Items.Select(item => BinaryPrimitives.ReadInt64BigEndian(item.Key.Span))];
+            using KvReader reader = _replica.OpenReader()!;
+            return [.. reader.Read(new RangeQuery(KeyRange.From(default))).Items().Select(item => BinaryPrimitives.ReadInt64BigEndian(item.Key.Span))];
         }
     }
 

@@ -92,7 +92,20 @@ internal static class EtcdMarshaller<T>
 
     private static void Write(T message, Grpc.Core.SerializationContext context)
     {
-        EtcdModel.Instance.Serialize(context.GetBufferWriter(), message);
+        if (message is WatchResponse { EncodedEvents: { } events })
+        {
+            // With its length known, gRPC writes straight to the connection.
+            byte[] head = Encode(message, new ArrayBufferWriter<byte>());
+            context.SetPayloadLength(head.Length + events.Sum(encoded => encoded.Length));
+            IBufferWriter<byte> target = context.GetBufferWriter();
+            target.Write(head);
+            events.ForEach(encoded => target.Write(encoded));
+        }
+        else
+        {
+            EtcdModel.Instance.Serialize(context.GetBufferWriter(), message);
+        }
+
         context.Complete();
     }
 

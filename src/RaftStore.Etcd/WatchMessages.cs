@@ -74,4 +74,7 @@ public sealed record WatchResponse
     [ProtoMember(6)] public string? CancelReason { get; init; }
     [ProtoMember(7)] public bool Fragment { get; init; }
     [ProtoMember(11)] public List<Event>? Events { get; init; }
+
+    /// <summary>For a server, in place of <see cref="Events"/>: each as a response that has only this event. Messages merge by concatenation.</summary>
+    internal List<byte[]>? EncodedEvents { get; init; }
 }

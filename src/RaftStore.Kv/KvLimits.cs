@@ -5,15 +5,30 @@ namespace RaftStore.Kv;
 /// names and ranges.</summary>
 public sealed record KvLimits
 {
-    /// <summary>The cost of a retained version besides its key and value, in bytes, as history counts it: the record, its array, and its places in the index
-    /// and in the history. Without it, a history of tiny values would outgrow its limit many times over.</summary>
-    public const int VersionOverheadBytes = 128;
+    /// <summary>What a version counts towards the quota besides its key and value, in bytes. Its stamp and its places in index and history take about half.
+    /// The rest pays for its tombstone in advance, so that a full store has the memory to delete everything.</summary>
+    public const int VersionOverheadBytes = 80;
 
-    /// <summary>The limits of a new cluster.</summary>
+    /// <summary>What a tombstone counts towards the quota, in bytes.</summary>
+    public const int TombstoneBytes = 48;
+
+    /// <summary>The value of a limit that is not set. Only since rules version 3.</summary>
+    public const long None = 1L << 60;
+
+    /// <summary>What a version in history counts besides its key and value before rules version 3, in bytes. The quota counts nothing then.</summary>
+    internal const int VersionOverheadBytesBeforeV3 = 128;
+
+    /// <summary>The limits of an empty store, under rules version 1. See <see cref="ForRulesV3"/>.</summary>
     public static readonly KvLimits Default = new();
 
-    /// <summary>A put is refused once the keys and values of all live and retained versions take more than this many bytes.</summary>
+    /// <summary>The operator's quota in bytes, or <see cref="None"/>.</summary>
     public long QuotaBytes { get; init; } = 8L << 30;
+
+    /// <summary>The quota that the voter with the least memory can hold, in bytes; <see cref="None"/> until a leader has set it.</summary>
+    public long MemoryQuotaBytes { get; init; } = None;
+
+    /// <summary>The quota in force: the lower of the two, or 8 GiB while neither is set.</summary>
+    public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : Default.QuotaBytes;
 
     /// <summary>The longest key that a put may have, in bytes.</summary>
     public int KeyBytesMax { get; init; } = KvCommand.KeyBytesMax;
@@ -21,20 +36,20 @@ public sealed record KvLimits
     /// <summary>The largest value that a put may have, in bytes.</summary>
     public int ValueBytesMax { get; init; } = 1 << 20;
 
-    /// <summary>Maximum number of keys that one range delete may touch.</summary>
-    public int RangeKeysMax { get; init; } = KvCommand.RangeKeysMax;
+    /// <summary>Maximum number of keys that one range delete or transaction may touch, or <see cref="None"/>.</summary>
+    public long RangeKeysMax { get; init; } = KvCommand.RangeKeysMax;
 
-    /// <summary>How long a revision stays readable after the next one has replaced it, in milliseconds of cluster time.</summary>
+    /// <summary>How long a revision stays readable after the next one has replaced it, in milliseconds of cluster time, or <see cref="None"/>.</summary>
     public long HistoryAgeMs { get; init; } = 10 * 60 * 1000;
 
     /// <summary>The share of the quota that history may take, in percent.</summary>
     public int HistoryPercent { get; init; } = 25;
 
-    /// <summary>Maximum bytes for versions that are no longer live, each counted with <see cref="VersionOverheadBytes"/> on top. Above this, history is
-    /// dropped early. It is <see cref="HistoryPercent"/> of the quota, rounded down.</summary>
-    public long HistoryBytesMax => (QuotaBytes / 100 * HistoryPercent) + (QuotaBytes % 100 * HistoryPercent / 100);
+    /// <summary>Maximum bytes for versions that are no longer live. Above this, the oldest history is dropped. It is <see cref="HistoryPercent"/> of the
+    /// quota, rounded down.</summary>
+    public long HistoryBytesMax => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 
-    /// <summary>How many of the newest revisions are kept regardless of age and size.</summary>
+    /// <summary>How many of the newest revisions are kept regardless of their age; before rules version 3, also regardless of their size.</summary>
     public long HistoryRevisionsMin { get; init; } = 1000;
 
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>
@@ -48,9 +63,17 @@ public sealed record KvLimits
         QuotaBytes >= 0
         && KeyBytesMax is > 0 and <= KvCommand.KeyBytesMax
         && ValueBytesMax is >= 0 and <= KvCommand.ValueBytesMax
-        && RangeKeysMax is > 0 and <= KvCommand.RangeKeysMax
+        && RangeKeysMax is (> 0 and <= KvCommand.RangeKeysMax) or None
         && HistoryAgeMs >= 0
         && HistoryPercent is >= 0 and <= 100
         && HistoryRevisionsMin >= 0
         && ClientLeasesMax >= 0;
+
+    /// <summary>The limits after the upgrade to rules version 3: quota, age and range are no longer limited, unless the operator has changed them.</summary>
+    internal KvLimits ForRulesV3() => this with
+    {
+        QuotaBytes = QuotaBytes == Default.QuotaBytes ? None : QuotaBytes,
+        HistoryAgeMs = HistoryAgeMs == Default.HistoryAgeMs ? None : HistoryAgeMs,
+        RangeKeysMax = RangeKeysMax == Default.RangeKeysMax ? None : RangeKeysMax,
+    };
 }

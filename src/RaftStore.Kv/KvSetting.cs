@@ -18,7 +18,7 @@ public enum KvSettingUnit
 
 /// <summary>One of the cluster's settings: its name, its range, and its place in <see cref="KvLimits"/>.</summary>
 /// <remarks>Ids and ranges are part of format 1 of the settings command: a node with other ranges would apply the same entry differently. A wider range
-/// needs a new format.</remarks>
+/// needs new rules; see <see cref="RulesFor"/>.</remarks>
 public sealed class KvSetting
 {
     private readonly Func<KvLimits, long> _read;
@@ -38,21 +38,24 @@ public sealed class KvSetting
     /// <summary>All settings, ordered by id.</summary>
     public static IReadOnlyList<KvSetting> All { get; } =
     [
-        new(1, "quotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.QuotaBytes, (limits, value) => limits with { QuotaBytes = value }),
+        new(1, "quotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.QuotaBytes,
+            (limits, value) => limits with { QuotaBytes = value }) { AllowsNone = true },
         new(2, "keyBytesMax", KvSettingUnit.Bytes, 1, KvCommand.KeyBytesMax, limits => limits.KeyBytesMax,
             (limits, value) => limits with { KeyBytesMax = (int)value }),
         new(3, "valueBytesMax", KvSettingUnit.Bytes, 1, KvCommand.ValueBytesMax, limits => limits.ValueBytesMax,
             (limits, value) => limits with { ValueBytesMax = (int)value }),
         new(4, "rangeKeysMax", KvSettingUnit.Count, 1, KvCommand.RangeKeysMax, limits => limits.RangeKeysMax,
-            (limits, value) => limits with { RangeKeysMax = (int)value }),
+            (limits, value) => limits with { RangeKeysMax = value }) { AllowsNone = true },
         new(5, "historyAge", KvSettingUnit.Milliseconds, 0, 365L * 24 * 3_600_000, limits => limits.HistoryAgeMs,
-            (limits, value) => limits with { HistoryAgeMs = value }),
+            (limits, value) => limits with { HistoryAgeMs = value }) { AllowsNone = true },
         new(6, "historyPercent", KvSettingUnit.Percent, 0, 90, limits => limits.HistoryPercent, (limits, value) => limits with { HistoryPercent = (int)value }),
         new(7, "historyRevisionsMin", KvSettingUnit.Count, 0, 1_000_000, limits => limits.HistoryRevisionsMin,
             (limits, value) => limits with { HistoryRevisionsMin = value }),
         new(8, "readOnly", KvSettingUnit.Count, 0, 1, limits => limits.IsReadOnly ? 1 : 0, (limits, value) => limits with { IsReadOnly = value != 0 }),
         new(9, "clientLeasesMax", KvSettingUnit.Count, 0, 10_000_000, limits => limits.ClientLeasesMax,
             (limits, value) => limits with { ClientLeasesMax = (int)value }),
+        new(10, "memoryQuotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.MemoryQuotaBytes,
+            (limits, value) => limits with { MemoryQuotaBytes = value }) { IsAutomatic = true },
     ];
 
     /// <summary>Identifies the setting in a command; never reused for another one.</summary>
@@ -69,6 +72,12 @@ public sealed class KvSetting
 
     /// <summary>The largest allowed value.</summary>
     public long Most { get; }
+
+    /// <summary>True if it may also be <see cref="KvLimits.None"/>.</summary>
+    public bool AllowsNone { get; private init; }
+
+    /// <summary>True if the leader maintains it, and no client may change it.</summary>
+    public bool IsAutomatic { get; private init; }
 
     /// <summary>The setting with that id, or null.</summary>
     public static KvSetting? Find(int id) => id >= 1 && id <= All.Count ? All[id - 1] : null;
@@ -88,7 +97,10 @@ public sealed class KvSetting
     }
 
     /// <summary>True if the setting may have that value.</summary>
-    public bool Allows(long value) => value >= Least && value <= Most;
+    public bool Allows(long value) => (value >= Least && value <= Most) || (AllowsNone && value == KvLimits.None);
+
+    /// <summary>The rules that must be in force before that value is proposed, because older builds cannot read it.</summary>
+    public RulesVersion RulesFor(long value) => IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 
     /// <summary>Reads its value from those limits.</summary>
     public long ValueIn(KvLimits limits) => _read(limits);

@@ -1,11 +1,12 @@
-using System.Runtime.InteropServices;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv;
 
-/// <summary>The replicated state machine. One thread applies entries; any thread can read through <see cref="Current"/>.</summary>
-public sealed class KvStore
+/// <summary>The replicated state machine. One thread applies entries; any thread can read through <see cref="OpenReader"/>.</summary>
+/// <remarks>Its keys are in native memory. <see cref="Dispose"/> frees that at once; otherwise finalizers do.</remarks>
+public sealed class KvStore : IDisposable
 {
     /// <summary>The state hash is recorded each time the applied index is a multiple of this.</summary>
     public const int RecordedHashInterval = 1000;
@@ -13,10 +14,18 @@ public sealed class KvStore
     /// <summary>How many recorded hashes are kept: enough for a node that is 15,000 entries behind another to share one with it.</summary>
     public const int RecordedHashesMax = 16;
 
+    /// <summary>See <see cref="CheckReaders"/>.</summary>
+    public const int ReaderCheckIntervalMs = 250;
+
+    /// <summary>Versions are moved once freed ones take a quarter as much memory as the others; a sixteenth if memory is short.</summary>
+    private const int WasteDivisor = 4;
+    private const int WasteDivisorIfShort = 16;
+
     private readonly KvState _state;
+    private readonly ReaderRegistry _readers = new();
     private StateHash[] _recorded = [];
     private KvView _current;
-    private ChangeObserver? _observer;
+    private long _memoryBytes;
 
     private readonly AppliedEntry _entry;
 
@@ -31,10 +40,31 @@ public sealed class KvStore
         _state = state;
         _entry = new AppliedEntry(state);
         _current = View();
+        _memoryBytes = state.Versions.MemoryBytes;
     }
 
     /// <summary>The state after the last <see cref="Publish"/>. Any thread may read it, without a lock.</summary>
     public KvView Current => Volatile.Read(ref _current);
+
+    /// <summary>About how much resident memory keys and history take, in bytes, including what is not reclaimed yet. Any thread.</summary>
+    public long MemoryBytes => Volatile.Read(ref _memoryBytes);
+
+    /// <summary><see cref="MemoryBytes"/> in two parts: about what the state needs, and what is dropped or freed but not given back yet. Any thread.</summary>
+    public (long UsedBytes, long ReclaimableBytes) MemoryParts
+    {
+        get
+        {
+            long total = MemoryBytes;
+            long used = Math.Clamp(total - _state.Versions.FreedBytes, 0, Current.UsedBytes);
+            return (used, total - used);
+        }
+    }
+
+    /// <summary>True if dropped versions are still in memory, whether or not a reader keeps them. Applying thread.</summary>
+    public bool HasGarbage => _state.Versions.HasEventsBefore(_current.FirstChange);
+
+    /// <summary>The number of live and retained versions. Applying thread.</summary>
+    public long VersionCount => _state.Totals.Versions;
 
     /// <summary>The state hashes recorded at the last few multiples of 1,000, as of the last <see cref="Publish"/>, newest last. A store loaded from a
     /// snapshot has none from before it. Any thread may read them.</summary>
@@ -61,10 +91,14 @@ public sealed class KvStore
     /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Applying thread.</summary>
     public long Steps => _state.Steps;
 
-    /// <summary>Applies a whole entry, however long that takes. See <see cref="Begin"/>.</summary>
+    /// <summary>Reclaims memory and applies a whole entry, however long that takes. See <see cref="Begin"/>.</summary>
     /// <returns>The result for the proposer.</returns>
     public KvResult Apply(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
     {
+        while (Reclaim(int.MaxValue, isMemoryShort: false))
+        {
+        }
+
         Begin(index, clusterTimeMs, command);
         KvResult result;
         while (!GoOn(int.MaxValue, out result))
@@ -90,6 +124,7 @@ public sealed class KvStore
             throw new UnknownCommandException(error);
         }
 
+        using StoreLock.Scope scope = _state.Versions.Lock.Write();
         _entry.Begin(index, clusterTimeMs);
         if (CommandList.Find(command) is { } kind)
         {
@@ -106,12 +141,14 @@ public sealed class KvStore
     {
         KvInvariant.Check(_entry.IsOpen, "no entry is open");
         result = default;
+        using StoreLock.Scope scope = _state.Versions.Lock.Write();
         if (!_entry.GoOn(ref versionsMax) || !_state.TryEndEntry(versionsMax))
         {
             return false;
         }
 
         result = _entry.End();
+        Volatile.Write(ref _memoryBytes, _state.Versions.MemoryBytes);
         if (_state.AppliedIndex % RecordedHashInterval == 0)
         {
             ReadOnlySpan<StateHash> kept = _recorded.AsSpan(Math.Max(0, _recorded.Length - RecordedHashesMax + 1));
@@ -133,28 +170,69 @@ public sealed class KvStore
         Volatile.Write(ref _current, View());
     }
 
-    /// <summary>Reports all later changes. Call it only when everything applied is published.</summary>
-    public void Observe(ChangeObserver observer) => (_observer, _state.Changes) = (observer, []);
+    /// <summary>Opens a read scope on the latest view. Any thread.</summary>
+    /// <param name="continued">An open reader. If it reads this store, the new one can list all changes that it can.</param>
+    /// <returns>Null once the store is disposed.</returns>
+    public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
+    {
+        lock (_readers.Gate)
+        {
+            KvView view = Current;
+            long firstChange = continued?.View.Readers == _readers ? Math.Min(continued.FirstChange, view.FirstChange) : view.FirstChange;
+            return _readers.IsClosed ? null : new KvReader(view, kind, firstChange);
+        }
+    }
+
+    /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. It changes nothing that is replicated. Only between two
+    /// entries.</summary>
+    /// <param name="maxVersions">How many versions to free or move at most; 0 to ask only. Each takes about a microsecond.</param>
+    /// <param name="isMemoryShort">True to spend more time for less waste.</param>
+    /// <returns>True if more can be done now.</returns>
+    public bool Reclaim(int maxVersions, bool isMemoryShort)
+    {
+        KvInvariant.Check(!_entry.IsOpen, "memory was reclaimed in the middle of an entry");
+        VersionStore versions = _state.Versions;
+        int divisor = isMemoryShort ? WasteDivisorIfShort : WasteDivisor;
+        long needed = HasGarbage ? _readers.OldestNeeded(_current.FirstChange) : 0;
+        while (versions.HasEventsBefore(needed) is var canFree && (canFree || versions.IsFragmented(divisor)))
+        {
+            if (maxVersions-- == 0)
+            {
+                return true;
+            }
+
+            using StoreLock.Scope scope = versions.Lock.Write();
+            if (canFree)
+            {
+                versions.ReclaimOldestEvent();
+            }
+            else
+            {
+                versions.MoveOneVersion();
+            }
+
+            Volatile.Write(ref _memoryBytes, versions.MemoryBytes);
+        }
+
+        return false;
+    }
+
+    /// <summary>Takes compacted versions away from readers that keep them too long. Call it every <see cref="ReaderCheckIntervalMs"/>: an idle client then
+    /// loses them after two seconds, and any client or backup after half a second if memory is short. Any thread.</summary>
+    public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
+
+    /// <summary>Frees the keys as soon as the node's own readers have ended. Nothing may be applied any more.</summary>
+    public void Dispose() => _readers.Close(_state.Versions.Dispose);
 
     /// <summary>Makes everything applied since the last call visible to readers. Call it only between two entries.</summary>
     public void Publish()
     {
         KvInvariant.Check(!_entry.IsOpen, "an entry was published before it was fully applied");
-        if (_observer is not null && _state.Revision != _current.Revision)
-        {
-            _observer(_current.Revision, CollectionsMarshal.AsSpan(_state.Changes), _state.Revision);
-            _state.Changes!.Clear();
-        }
-
         if (_state.AppliedIndex != _current.AppliedIndex)
         {
             Volatile.Write(ref _current, View());
         }
     }
 
-    private KvView View() => new(_state.Freeze(), _state.FreezeEvents(), _state.Summarise(), _recorded)
-    {
-        UsedBytes = _state.UsedBytes,
-        HasDroppedRevision = _state.HasDroppedRevision,
-    };
+    private KvView View() => new(_state, _readers, _recorded);
 }

@@ -35,6 +35,9 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }
 
+    /// <summary>In a <see cref="KvResult.Deferred"/>: the ordinal of the last change of that revision to see, -1 for none. Otherwise null.</summary>
+    internal int? LastOrdinal { get; init; }
+
     /// <summary>Maximum number of items; 0 for all.</summary>
     public int Limit { get; init; }
 
@@ -59,9 +62,3 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>True if it asks for the first keys of the range as they are now. They are found without a look at the others.</summary>
     public bool IsSimple => Revision == 0 && Order == ItemOrder.Key && !IsDescending && Created == default && Modified == default;
 }
-
-/// <summary>The answer to a <see cref="RangeQuery"/>.</summary>
-/// <param name="Items">The items.</param>
-/// <param name="Count">How many keys the range has, whatever the limits.</param>
-/// <param name="More">True if <see cref="RangeQuery.Limit"/> left out some.</param>
-public readonly record struct RangeAnswer(IReadOnlyList<KvItem> Items, long Count, bool More);

@@ -12,6 +12,9 @@ public enum RulesVersion
     /// <summary>Permissions follow effects, idempotency keys belong to accounts, and every result fits into <see cref="KvResult.MaxBytes"/>.</summary>
     V2 = 2,
 
+    /// <summary>The quota counts memory, history gives way to puts, no range is too large, and the changes of a revision keep their order.</summary>
+    V3 = 3,
+
     /// <summary>The newest version that this build supports.</summary>
-    Latest = V2,
+    Latest = V3,
 }

@@ -4,7 +4,7 @@ using RaftStore.Raft;
 namespace RaftStore.Node;
 
 /// <summary>Limits and times of one node.</summary>
-public sealed class NodeOptions
+public sealed record NodeOptions
 {
     /// <summary>The core's own options.</summary>
     public required RaftOptions Raft { get; init; }
@@ -26,6 +26,16 @@ public sealed class NodeOptions
 
     /// <summary>A snapshot is taken once the log is longer than this and than the last snapshot, in bytes.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
+
+    /// <summary>A snapshot is also taken once replaying the log would take more <see cref="KvStore.Steps"/> than this, and than half the number of versions.
+    /// A step takes a few times as long as loading a version, and a short entry may have millions.</summary>
+    public long SnapshotSteps { get; init; } = 400_000;
+
+    /// <summary>The largest quota that this node has memory for, in bytes; 0 if it takes no part in choosing the cluster's.</summary>
+    public long MemoryQuotaBytes { get; init; }
+
+    /// <summary>If the store takes more memory than this many bytes, applying waits until what was dropped is reclaimed.</summary>
+    public long MaxStoreBytes { get; init; } = long.MaxValue;
 
     /// <summary>The size of a snapshot chunk on the wire, in bytes. It is small enough to stay off the large-object heap, which only a full
     /// collection frees: the leader allocates one for every chunk.</summary>

@@ -70,6 +70,9 @@ public sealed record NodeStatus
     /// when something else here changes; under a leader that is at every heartbeat.</summary>
     public required long UnappliedBytes { get; init; }
 
+    /// <summary>Bytes of the log in memory, applied or not. It is updated like <see cref="UnappliedBytes"/>.</summary>
+    public long LogMemoryBytes { get; init; }
+
     /// <summary>Why this node last stopped leading; meaningless while it leads.</summary>
     public StepDownReason StepDownReason { get; init; }
 

@@ -41,7 +41,6 @@ public sealed class Replica
             Deadlines = new DeadlineWheel(start.Initial.NowMs),
             Ids = new UniqueIds(options.Raft, start.Initial),
             Tallies = _tallies,
-            Changes = Changes,
             NowMs = start.Initial.NowMs,
         };
         _pass = new PumpPass(context, new PumpParts(context, start, (SnapshotWorker, BacklogWorker), latest, _writePool));
@@ -56,8 +55,11 @@ public sealed class Replica
     /// <summary>The applied state; null while a snapshot is being loaded (<see cref="NodeStatus.Loading"/>).</summary>
     public KvView? View => _pass.Store?.Current;
 
-    /// <summary>The changes of keys as they are applied, for watches.</summary>
-    public ChangeFeed Changes { get; } = new();
+    /// <inheritdoc cref="KvStore.MemoryBytes"/>
+    public long StoreMemoryBytes => _pass.Store?.MemoryBytes ?? 0;
+
+    /// <inheritdoc cref="KvStore.MemoryParts"/>
+    public (long UsedBytes, long ReclaimableBytes) StoreMemory => _pass.Store?.MemoryParts ?? default;
 
     /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the pump.</summary>
     public SnapshotWorker SnapshotWorker { get; }
@@ -77,6 +79,10 @@ public sealed class Replica
 
     /// <summary>Unfinished requests from callers here and on other nodes.</summary>
     internal int Waiters => _inputs.Waiters;
+
+    /// <summary>Opens a read scope on the applied state; see <see cref="KvStore.OpenReader"/>.</summary>
+    /// <returns>Null while a snapshot is being loaded.</returns>
+    public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _pass.Store?.OpenReader(kind, continued);
 
     /// <summary>Proposes a command through the leader, wherever it is. Completes when this node has applied it, or at
     /// <paramref name="deadlineMs"/>. The command must not change until then.</summary>
@@ -136,7 +142,7 @@ public sealed class Replica
         return new ValueTask<ClusterView>(_inputs.TryAdd(inquiry) ? inquiry.Answer.Task : Task.FromResult(LastView()));
     }
 
-    /// <summary>Captures the applied state at its current index.</summary>
+    /// <summary>Captures the applied state at its current index. The caller must dispose of it.</summary>
     /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many callers are asking.</returns>
     public ValueTask<CapturedState?> CaptureAsync()
     {

@@ -24,7 +24,7 @@ public sealed class WatchQuery(KeyRange keys)
     public bool Utf8 { get; init; }
 
     /// <summary>Whether a change belongs to this watch.</summary>
-    public bool Wants(in KvItem change) => (change.Version == 0 ? HasDeletes : HasPuts) && Keys.Contains(change.Key.Span);
+    public bool Wants(in KvItemSpan change) => (change.Version == 0 ? HasDeletes : HasPuts) && Keys.Contains(change.Key);
 
     /// <summary>Orders queries by the start of their keys, and then by everything else.</summary>
     /// <returns>0 if they are equal.</returns>

@@ -54,6 +54,9 @@ public sealed partial class RaftNode
     /// <summary>Bytes of entries in the log that are not applied yet.</summary>
     public long UnappliedBytes => _state.Log.UnappliedBytes;
 
+    /// <summary>Bytes of all entries in memory: those that are not applied yet, and those kept for followers.</summary>
+    public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
+
     /// <summary>How many messages were dropped because they made no sense: wrong receiver, not a member, misaligned batches, numbers out of range, or a
     /// second leader in one term. Late messages do not count.</summary>
     public long DroppedMessages => _state.DroppedMessages;

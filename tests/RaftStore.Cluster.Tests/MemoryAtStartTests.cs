@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Restarts a node whose state fills two thirds of its memory, so that a second copy would not fit. <c>MEMORY_FULL=1</c> tries it with a
+/// <summary>Restarts a node whose state fills its quota, so that a second copy would not fit. <c>MEMORY_FULL=1</c> tries it with a
 /// gibibyte.</summary>
 [Collection(AloneCollection.Name)]
 public sealed class MemoryAtStartTests(ITestOutputHelper output)
@@ -19,8 +19,8 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
     /// <summary>The node's memory limit in bytes.</summary>
     private static readonly long LimitBytes = IsFull ? 1L << 30 : 400L << 20;
 
-    /// <summary>The size of its state at the end: two thirds of that.</summary>
-    private static readonly int Values = (int)(LimitBytes * 2 / 3 / ValueBytes);
+    /// <summary>The size of its state at the end: nearly the quota that follows from that.</summary>
+    private static readonly int Values = (int)((LimitBytes - (128 << 20)) * 3 / 4 / ValueBytes) - 1;
 
     /// <summary>How much of it the node misses: more than the others keep in memory for it.</summary>
     private static readonly int Missed = IsFull ? 110 : 75;
@@ -38,7 +38,7 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
     // Defect: a start kept the snapshot's state and every batch since then in memory, and a received snapshot was loaded next to the old state. Both
     // exited with code 5.
     [Fact]
-    public async Task Node_StateFillsTwoThirdsOfMemory_RestartsAndTakesASnapshot()
+    public async Task Node_StateFillsItsQuota_RestartsAndTakesASnapshot()
     {
         using TestCluster cluster = new(3, Settings);
         TestNode poor = cluster.Nodes[0];

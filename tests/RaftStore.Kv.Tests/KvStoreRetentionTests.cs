@@ -1,3 +1,4 @@
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 
@@ -86,16 +87,16 @@ public sealed class KvStoreRetentionTests
     public void Trimming_AfterLongPause_DropsMoreButLimited()
     {
         const int Window = KvState.TrimsPerMs * KvState.TrimWindowMs;
-        KvState state = new(new KvLimits { HistoryAgeMs = 1_000, HistoryRevisionsMin = 0 });
+        KvState state = new(new KvLimits { HistoryAgeMs = 1_000, HistoryRevisionsMin = 0 }) { Rules = RulesVersion.V2 };
         KvStore store = new(state);
         for (int i = 0; i < 3_000; i++)
         {
             Apply(store, 0, PutCommand.Encode(Bytes.Numbered("k", i % 10), "v"u8));
         }
 
-        Assert.Equal(3_000, state.EventCount);
+        Assert.Equal(3_000, EventCount(state));
         Apply(store, 2_000, []);
-        Assert.Equal((3_000 - Window - 1, Window + 2), (state.EventCount, store.Current.CompactedRevision));
+        Assert.Equal((3_000 - Window - 1, Window + 2), (EventCount(state), store.Current.CompactedRevision));
         Apply(store, 2_000, PutCommand.Encode("x"u8, "v"u8));
         Assert.Equal(Window + 4, store.Current.CompactedRevision);
         Apply(store, 2_003, []);
@@ -106,7 +107,7 @@ public sealed class KvStoreRetentionTests
     [Fact]
     public void Trimming_LargeRevision_IsDroppedWholeAndMadeUpForLater()
     {
-        KvState state = new(KvLimits.Default);
+        KvState state = new(KvLimits.Default) { Rules = RulesVersion.V2 };
         KvStore store = new(state);
         for (int i = 0; i < 50; i++)
         {
@@ -115,21 +116,21 @@ public sealed class KvStoreRetentionTests
 
         Apply(store, 0, DeleteRangeCommand.Encode(KeyRange.From(default)));
         Apply(store, 0, CompactCommand.Encode(52));
-        Assert.Equal((99, 52, 50), (state.EventCount, store.Current.CompactedRevision, store.Current.Summary.EntryCount));
+        Assert.Equal((99, 52, 50), (EventCount(state), store.Current.CompactedRevision, state.Totals.Versions));
         ApplyEmpty(store, 49);
-        Assert.Equal((50, 51, 0), (state.EventCount, state.DroppedRevision, state.OwedTrims));
+        Assert.Equal((50, 51, 0), (EventCount(state), state.DroppedRevision, state.OwedTrims));
         ApplyEmpty(store, 1);
-        Assert.Equal((0, 52, 49), (state.EventCount, state.DroppedRevision, state.OwedTrims));
-        Assert.Equal((0, 0), (store.Current.Summary.EntryCount, store.Current.StoredBytes));
+        Assert.Equal((0, 52, 49), (EventCount(state), state.DroppedRevision, state.OwedTrims));
+        Assert.Equal((0, 0), (state.Totals.Versions, store.Current.StoredBytes));
 
         // A put drops two: its own share and the spare one.
         Apply(store, 0, PutCommand.Encode("x"u8, "v"u8));
         Apply(store, 0, CompactCommand.Encode(53));
-        Assert.Equal((1, 46), (state.EventCount, state.OwedTrims));
+        Assert.Equal((1, 46), (EventCount(state), state.OwedTrims));
         ApplyEmpty(store, 46);
         Assert.True(store.HasBacklog());
         ApplyEmpty(store, 1);
-        Assert.Equal((0, 53, 0), (state.EventCount, state.DroppedRevision, state.OwedTrims));
+        Assert.Equal((0, 53, 0), (EventCount(state), state.DroppedRevision, state.OwedTrims));
         Assert.False(store.HasBacklog());
     }
 
@@ -258,4 +259,6 @@ public sealed class KvStoreRetentionTests
         store.Apply(++_index, clusterTimeMs, command);
         store.Publish();
     }
+
+    private static long EventCount(KvState state) => state.Versions.Events.End - state.Versions.FindEventAfter(ChangeId.EndOf(state.DroppedRevision));
 }

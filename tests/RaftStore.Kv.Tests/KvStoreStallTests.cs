@@ -34,7 +34,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         Report($"writing {Versions} versions");
         Apply(store, state, 0, CompactCommand.Encode(store.Current.Revision));
         Report("the command");
-        Assert.Equal((1 + Versions, Versions - 1), (store.Current.CompactedRevision, state.EventCount));
+        Assert.Equal((1 + Versions, Versions), (store.Current.CompactedRevision, state.Totals.Versions));
 
         // One put per millisecond, as with 1,000 writes a second.
         long puts = 0;
@@ -90,7 +90,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
 
     private void Apply(KvStore store, KvState state, long timeMs, byte[] command)
     {
-        long events = state.EventCount;
+        long events = state.Totals.Versions;
         long allocated = GC.GetAllocatedBytesForCurrentThread();
         int collections = GC.CollectionCount(0);
         long started = Stopwatch.GetTimestamp();
@@ -100,7 +100,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         _longestTicks = Math.Max(_longestTicks, ticks);
         _longestUncollectedTicks = GC.CollectionCount(0) == collections ? Math.Max(_longestUncollectedTicks, ticks) : _longestUncollectedTicks;
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, AllocatedBytesMax);
-        Assert.InRange(events - state.EventCount, -1, (KvState.TrimsPerMs * KvState.TrimWindowMs) + KvState.SpareTrims);
+        Assert.InRange(events - state.Totals.Versions, -1, (KvState.TrimsPerMs * KvState.TrimWindowMs) + KvState.SpareTrims);
     }
 
     private static double Ms(long ticks) => Stopwatch.GetElapsedTime(0, ticks).TotalMilliseconds;

@@ -12,7 +12,7 @@ public sealed class KvStoreTests
     {
         KvView view = _store.Current;
         Assert.Equal((1, 0, 0, 0, 0), (view.Revision, view.CompactedRevision, view.AppliedIndex, view.KeyCount, view.StoredBytes));
-        Assert.Empty(view.List(Bytes.Range("", null), 1, 10, 100, reverse: false).Items);
+        Assert.Empty(view.List(Bytes.Range("", null), 1, 10, reverse: false).Items);
         Assert.Empty(_store.RecordedHashes);
         Assert.Equal(KvLimits.Default, view.Limits);
     }
@@ -196,14 +196,13 @@ public sealed class KvStoreTests
         Assert.Throws<ArgumentOutOfRangeException>(() => view.TryGet("a"u8, 3, out _));
         Assert.Throws<ArgumentOutOfRangeException>(() => view.TryGet("a"u8, -1, out _));
         Assert.Throws<ArgumentOutOfRangeException>(() => view.Count(Bytes.Range("", null), 3));
-        Assert.Throws<ArgumentOutOfRangeException>(() => view.List(Bytes.Range("", null), 3, 1, 1, reverse: false));
-        Assert.Throws<ArgumentOutOfRangeException>(() => view.List(Bytes.Range("", null), 2, 0, 1, reverse: false));
+        Assert.Throws<ArgumentOutOfRangeException>(() => view.List(Bytes.Range("", null), 3, 1, reverse: false));
     }
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void List_ByteLimit_ReturnsAtLeastOneItem(bool reverse)
+    public void List_Limit_SaysWhetherThereIsMore(bool reverse)
     {
         for (int i = 0; i < 4; i++)
         {
@@ -212,13 +211,10 @@ public sealed class KvStoreTests
 
         KvView view = _store.Current;
         KeyRange all = Bytes.Range("", null);
-        Assert.Equal((1, true), Page(view.List(all, 5, 100, 0, reverse)));
-        Assert.Equal((1, true), Page(view.List(all, 5, 100, 19, reverse)));
-        Assert.Equal((2, true), Page(view.List(all, 5, 100, 20, reverse)));
-        Assert.Equal((4, false), Page(view.List(all, 5, 100, 40, reverse)));
-        Assert.Equal((4, false), Page(view.List(all, 5, 4, 40, reverse)));
-        Assert.Equal((3, true), Page(view.List(all, 5, 3, 40, reverse)));
-        Assert.Equal((0, false), Page(view.List(Bytes.Range("x", "b"), 5, 3, 40, reverse)));
+        Assert.Equal((4, false), Page(view.List(all, 5, 100, reverse)));
+        Assert.Equal((4, false), Page(view.List(all, 5, 4, reverse)));
+        Assert.Equal((3, true), Page(view.List(all, 5, 3, reverse)));
+        Assert.Equal((0, false), Page(view.List(Bytes.Range("x", "b"), 5, 3, reverse)));
     }
 
     [Fact]
@@ -234,7 +230,7 @@ public sealed class KvStoreTests
         static string? End(ReadOnlySpan<byte> prefix) => KeyRange.Prefix(prefix.ToArray()).End is { } end ? Convert.ToHexString(end.Span) : null;
     }
 
-    private static (int Count, bool More) Page(KvPage page) => (page.Items.Count, page.More);
+    private static (int Count, bool More) Page((List<KvItem> Items, long Count, bool More) page) => (page.Items.Count, page.More);
 
     private KvResult Apply(byte[] command)
     {
@@ -249,5 +245,5 @@ public sealed class KvStoreTests
     private string? Value(string key) => _store.Current.TryGet(Bytes.Of(key), _store.Current.Revision, out KvItem item) ? Bytes.Text(item.Value) : null;
 
     private string[] Keys(long revision) =>
-        [.. _store.Current.List(Bytes.Range("", null), revision, 100, 1000, reverse: false).Items.Select(item => Bytes.Text(item.Key))];
+        [.. _store.Current.List(Bytes.Range("", null), revision, 100, reverse: false).Items.Select(item => Bytes.Text(item.Key))];
 }

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Globalization;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
@@ -15,7 +17,9 @@ public sealed class KvViewConcurrencyTests
     {
         // A round writes its number to every key. At each revision that ends a round, all keys have the same number in every view. In the middle of one, the
         // first keys have one more than the others.
-        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, HistoryRevisionsMin = 3 * KeysOfARound });
+        // Freed versions are poisoned. With such small segments, versions also move and segments are unmapped all the time.
+        KvLimits limits = new() { HistoryAgeMs = 0, HistoryRevisionsMin = 3 * KeysOfARound };
+        using KvStore store = new(new KvState(limits, versions: new VersionStore(segmentBytes: 512)));
         using CancellationTokenSource written = new();
         Task<int>[] readers =
         [
@@ -49,13 +53,14 @@ public sealed class KvViewConcurrencyTests
     private static int ReadRounds(KvStore store, int seed, CancellationToken written)
     {
         Random random = new(seed);
-        Queue<KvView> held = new();
+        Queue<KvReader> held = new();
         int checks = 0;
         while (checks < 50 || !written.IsCancellationRequested)
         {
             // Some views are kept long after the store has dropped the versions they use.
-            held.Enqueue(store.Current);
-            KvView view = held.Count > 20 ? held.Dequeue() : store.Current;
+            held.Enqueue(store.OpenReader()!);
+            using KvReader reader = held.Count > 20 ? held.Dequeue() : store.OpenReader()!;
+            KvView view = reader.View;
             long revision = view.CompactedRevision + random.NextInt64(view.Revision - view.CompactedRevision + 1);
             CheckRound(view, revision);
             CheckRound(view, view.Revision);
@@ -71,7 +76,7 @@ public sealed class KvViewConcurrencyTests
         long writes = Math.Max(0, revision - 1);
         long round = writes / KeysOfARound;
         long ahead = writes % KeysOfARound;
-        IReadOnlyList<KvItem> items = view.List(KeyRange.From(default), revision, 1_000, long.MaxValue, reverse: false).Items;
+        IReadOnlyList<KvItem> items = view.List(KeyRange.From(default), revision, 1_000, reverse: false).Items;
         Assert.Equal(round == 0 ? ahead : KeysOfARound, items.Count);
         Assert.Equal(items.Count, view.Count(KeyRange.From(default), revision));
         for (int key = 0; key < items.Count; key++)
@@ -87,7 +92,8 @@ public sealed class KvViewConcurrencyTests
         int checks = 0;
         while (checks < 5 || !written.IsCancellationRequested)
         {
-            KvView view = store.Current;
+            using KvReader reader = store.OpenReader()!;
+            KvView view = reader.View;
             ArrayBufferWriter<byte> target = new();
             view.WriteSnapshot(target, _ => Thread.Yield());
             KvSnapshotLoader loader = new();

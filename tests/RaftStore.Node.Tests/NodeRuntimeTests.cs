@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using RaftStore.Kv;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Storage;
 

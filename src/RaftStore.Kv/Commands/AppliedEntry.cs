@@ -1,6 +1,6 @@
 using System.Collections;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv.Commands;
 
@@ -22,6 +22,9 @@ internal sealed class AppliedEntry(KvState state)
     /// leaves a tombstone with the key, which counts towards the quota.</summary>
     internal bool HasCheckedRoom { get; set; }
 
+    /// <summary>How much of its ranges the result may still hold.</summary>
+    internal InlineBudget Inline { get; set; }
+
     /// <summary>What whoever asked for the entry may do.</summary>
     internal AccountRights Rights { get; private set; } = AccountRights.Everything;
 
@@ -38,6 +41,7 @@ internal sealed class AppliedEntry(KvState state)
         state.BeginEntry(index, clusterTimeMs);
         IsOpen = true;
         HasCheckedRoom = false;
+        Inline = state.Rules >= RulesVersion.V3 ? InlineBudget.Default : InlineBudget.Unlimited;
         ActFor(0);
         Result = Unchanged(KvStatus.Done);
     }
@@ -51,8 +55,18 @@ internal sealed class AppliedEntry(KvState state)
     }
 
     /// <summary>The result of a command that created no revision.</summary>
-    /// <param name="held">The item that failed the condition, if there is one.</param>
-    internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0, held?.ToItem());
+    /// <param name="held">The item that failed the condition, if there is one. No response has its value, so rules version 3 does not copy that.</param>
+    internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
+        state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
+
+    /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="InlineBudget.Read"/>.</summary>
+    internal KvResult Read(in RangeQuery query)
+    {
+        InlineBudget budget = Inline;
+        KvResult result = budget.Read(state.Versions, query, ChangeId.Latest, state.LastChange);
+        Inline = budget;
+        return result;
+    }
 
     /// <summary>Splits a long command: later calls of <see cref="GoOn"/> do the rest, so that the applying thread can do other work in between. Readers see all
     /// of the command or nothing.</summary>

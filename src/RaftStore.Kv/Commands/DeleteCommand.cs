@@ -1,6 +1,6 @@
-using RaftStore.Kv.State;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Versions;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
 
 namespace RaftStore.Kv;
 
@@ -89,7 +89,7 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
 
     KvResult ICommand<DeleteCommand>.Apply(AppliedEntry entry)
     {
-        VersionedKey was = entry.State.Root.Find(Key);
+        VersionedKey was = entry.State.Versions.Find(Key);
         if (!Condition.Holds(was.Live))
         {
             return entry.Unchanged(KvStatus.ConditionFailed, was.Live);
@@ -101,6 +101,6 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
         }
 
         entry.State.Delete(was);
-        return new KvResult(KvStatus.Done, entry.State.Revision, 0, 1, WantsPrevious ? was.Newest.ToItem() : null);
+        return new KvResult(KvStatus.Done, entry.State.Revision, 0, 1, WantsPrevious ? was.Newest?.ToItem() : null);
     }
 }

@@ -1,13 +1,13 @@
 using System.Buffers.Binary;
 using System.Collections;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv;
 
 /// <summary>Deletes all keys of a range in one revision, or none if there are more than <see cref="KvLimits.RangeKeysMax"/>.</summary>
-/// <remarks>If the previous items are wanted, the result has a part for each.
+/// <remarks>If the previous items are wanted, the result has a part for each, or a <see cref="KvResult.Deferred"/>.
 /// <code>
 ///  0  kind 3, format 1, flags (bit 0: the range has an end, bit 1: the previous items are wanted in the result), 0
 ///  4  u32  bytes of the start, which is inclusive; 0 for the first key there is
@@ -108,7 +108,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     {
         KvState state = entry.State;
         KeyRange range = Range;
-        long count = state.Root.CountLive(range);
+        long count = state.Versions.Count(range, ChangeId.Latest);
         if (count > state.Limits.RangeKeysMax)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
@@ -119,21 +119,16 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
             return entry.Unchanged(KvStatus.Done);
         }
 
-        if (WantsPrevious && state.Root.CountResultBytes(range, count, KvCommand.ResultBytesMax) > KvCommand.ResultBytesMax)
+        if (WantsPrevious && state.Rules < RulesVersion.V3
+            && new RangeCursor(state.Versions, new RangeQuery(range), ChangeId.Latest).MeasureResult(KvCommand.ResultBytesMax) > KvCommand.ResultBytesMax)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
         }
 
         state.BeginRevision();
-        KvResult result = new(KvStatus.Done, state.Revision, 0, count, null);
-        if (WantsPrevious)
-        {
-            IEnumerable<KvResult> parts = state.Root.LiveIn(range).Select(key => new KvResult(KvStatus.Done, result.Revision, 0, 0, key.Newest.ToItem()));
-            result = result with { Parts = [.. parts] };
-        }
-
+        KvResult result = WantsPrevious ? entry.Read(new RangeQuery(range)) : entry.Unchanged(KvStatus.Done);
         entry.GoOnWith(Delete(state, range, count));
-        return result;
+        return result with { Deleted = count };
     }
 
     private byte[] ToBytes()
@@ -149,13 +144,30 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         return command;
     }
 
-    // The keys are read from the tree as it is now: deleting changes copies of its nodes.
     private static IEnumerator Delete(KvState state, KeyRange range, long count)
     {
-        foreach (VersionedKey key in state.Freeze().LiveIn(range))
+        RangeScan scan = new(state.Versions, range, ChangeId.Latest);
+        List<byte[]> keys = [];
+        ItemVisitor collect = (in KvItemSpan item) =>
         {
-            state.Delete(key);
-            if (--count > 0)
+            keys.Add(item.Key.ToArray());
+            return true;
+        };
+
+        for (; count > 0; keys.Clear())
+        {
+            KvInvariant.Check(!scan.IsOver, "a range held fewer keys than were counted");
+            scan.VisitBatch(collect, RangeScan.KeysPerStep);
+            foreach (byte[] key in keys)
+            {
+                state.Delete(state.Versions.Find(key));
+                if (--count > 0)
+                {
+                    yield return null;
+                }
+            }
+
+            if (keys.Count == 0)
             {
                 yield return null;
             }

@@ -12,7 +12,7 @@ public static class KvCommand
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
     public const int ValueBytesMax = 16 << 20;
 
-    /// <summary>The highest limit that the cluster settings accept for the keys of one range delete. It bounds how long one entry takes.</summary>
+    /// <summary>The most keys of one range delete, transaction or lease before rules version 3.</summary>
     public const int RangeKeysMax = 10_000;
 
     /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that
@@ -59,6 +59,6 @@ public static class KvCommand
     /// <summary>True if the command can make the store larger.</summary>
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayGrow(command) == true;
 
-    /// <summary>True if the command can take milliseconds to apply, because it touches up to <see cref="RangeKeysMax"/> keys.</summary>
+    /// <summary>True if the command can take long to apply, because it may touch many keys.</summary>
     public static bool MayTouchManyKeys(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayTouchManyKeys(command) == true;
 }

@@ -1,6 +1,4 @@
 using System.Buffers.Binary;
-using RaftStore.Kv.Index;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv;
 
@@ -133,54 +131,22 @@ public readonly record struct KvCompare(
         return true;
     }
 
-    /// <summary>Whether the comparison holds. For a range, it must hold for every key; an empty range is compared like a key that does not exist.</summary>
-    /// <param name="root">The keys as they are now.</param>
-    /// <param name="failed">The version that made it fail; null if it holds, or if that key does not exist.</param>
-    internal bool Holds(TreeRoot root, out KeyVersion? failed)
-    {
-        failed = null;
-        if (Range is not { } range)
-        {
-            KeyVersion? live = root.Find(Key.Span).Live;
-            return Holds(live) || Fail(live, out failed);
-        }
-
-        if (root.CountLive(range) == 0)
-        {
-            return Holds(null);
-        }
-
-        foreach (VersionedKey key in root.LiveIn(range))
-        {
-            if (!Holds(key.Newest))
-            {
-                return Fail(key.Newest, out failed);
-            }
-        }
-
-        return true;
-    }
-
-    private static bool Fail(KeyVersion? version, out KeyVersion? failed)
-    {
-        failed = version;
-        return false;
-    }
-
-    private bool Holds(KeyVersion? live)
+    /// <summary>Whether the comparison holds for one key. For a range, it must hold for every key; an empty range is compared like a missing key.</summary>
+    /// <param name="live">The key's version; the default value if the key does not exist.</param>
+    internal bool Holds(in KvItemSpan live)
     {
         if (Target == KvCompareTarget.Value)
         {
-            return live is not null && Holds(live.Value.SequenceCompareTo(Value.Span));
+            return live.Version > 0 && Holds(live.Value.SequenceCompareTo(Value.Span));
         }
 
         long number = Target switch
         {
-            KvCompareTarget.Version => live?.Version ?? 0,
-            KvCompareTarget.CreateRevision => live?.CreateRevision ?? 0,
-            KvCompareTarget.ModRevision => live?.ModRevision ?? 0,
-            KvCompareTarget.Lease => live?.Stamp.Lease ?? 0,
-            KvCompareTarget.Exists => live is null ? 0 : 1,
+            KvCompareTarget.Version => live.Version,
+            KvCompareTarget.CreateRevision => live.CreateRevision,
+            KvCompareTarget.ModRevision => live.ModRevision,
+            KvCompareTarget.Lease => live.Lease,
+            KvCompareTarget.Exists => live.Version > 0 ? 1 : 0,
             _ => throw new KvInvariantException("a decoded comparison has an unknown target"),
         };
         return Holds(number.CompareTo(Number));

@@ -1,4 +1,4 @@
-using RaftStore.Kv.Versions;
+using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv;
 

@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+using RaftStore.Kv.Commands;
 
 namespace RaftStore.Kv;
 
@@ -11,7 +13,7 @@ public enum KvStatus : byte
     /// <summary>Its condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is what the key holds.</summary>
     ConditionFailed = 1,
 
-    /// <summary>The range has more than <see cref="KvLimits.RangeKeysMax"/> keys; nothing changed.</summary>
+    /// <summary>It touches more than <see cref="KvLimits.RangeKeysMax"/> keys, or needs too much memory at once; nothing changed.</summary>
     RangeTooLarge = 2,
 
     /// <summary>The store's quota is reached; nothing changed.</summary>
@@ -88,7 +90,7 @@ public readonly record struct LeaseTerms(long Id, long TtlMs);
 /// <code>
 ///  0  u8   format, 1
 ///  1  u8   status
-///  2  u8   1 if an item follows, else 0
+///  2  u8   1 if an item follows, 2 if a deferred read follows, else 0
 ///  3  u8   1 if a lease follows, else 0
 ///  4  u32  parts
 ///  8  i64  revision
@@ -103,6 +105,7 @@ public readonly record struct LeaseTerms(long Id, long TtlMs);
 ///       24  i64  version
 ///       32  i64  lease
 ///       40  the key, and right after it the value
+///     the deferred read, if there is one: i32 last ordinal, i32 length, and a read command
 ///     each part, as a result of its own
 /// </code>
 /// </remarks>
@@ -121,9 +124,20 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private const int HeaderBytes = 32;
     private const int ItemHeaderBytes = 40;
     private const int LeaseBytes = 16;
+    private const int DeferredHeaderBytes = 8;
+
+    // Boxed, because results are copied often and few have one.
+    private readonly StrongBox<RangeQuery>? _deferred;
 
     /// <summary>The result of each operation of a command, in order; empty if the command is a single operation.</summary>
     public IReadOnlyList<KvResult> Parts { get => field ?? []; init; }
+
+    /// <summary>For a range that was too large or too old to read while applying: the query that gives its items, through
+    /// <see cref="KvReader.Read(RangeQuery)"/> on any node that has applied the entry. There are no <see cref="Parts"/> then.</summary>
+    public RangeQuery? Deferred { get => _deferred?.Value; init => _deferred = value is { } query ? new StrongBox<RangeQuery>(query) : null; }
+
+    /// <summary>True if this result or one of its parts has a <see cref="Deferred"/>.</summary>
+    public bool HasDeferred => _deferred is not null || Parts.Any(part => part.HasDeferred);
 
     /// <summary>For a lease that was granted or renewed.</summary>
     public LeaseTerms? Lease { get; init; }
@@ -134,6 +148,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         get
         {
             long bytes = HeaderBytes + (Lease is null ? 0 : LeaseBytes) + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
+            bytes += _deferred is null ? 0 : DeferredHeaderBytes + ReadRangeCommand.Encode(_deferred.Value).Length;
             for (int i = 0; i < Parts.Count; i++)
             {
                 bytes += Parts[i].EncodedBytes;
@@ -158,7 +173,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
         target[0] = Format;
         target[1] = (byte)Status;
-        target[2] = Previous is null ? (byte)0 : (byte)1;
+        target[2] = (byte)(_deferred is not null ? 2 : Previous is not null ? 1 : 0);
         target[3] = Lease is null ? (byte)0 : (byte)1;
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], Parts.Count);
         BinaryPrimitives.WriteInt64LittleEndian(target[8..], Revision);
@@ -178,6 +193,15 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             rest = rest[(ItemHeaderBytes + item.Key.Length + item.Value.Length)..];
         }
 
+        if (Deferred is { } query)
+        {
+            byte[] read = ReadRangeCommand.Encode(query);
+            BinaryPrimitives.WriteInt32LittleEndian(rest, query.LastOrdinal!.Value);
+            BinaryPrimitives.WriteInt32LittleEndian(rest[4..], read.Length);
+            read.CopyTo(rest[DeferredHeaderBytes..]);
+            rest = rest[(DeferredHeaderBytes + read.Length)..];
+        }
+
         for (int i = 0; i < Parts.Count; i++)
         {
             Parts[i].Write(rest);
@@ -192,7 +216,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
-        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.TooManyLeases || source[2] > 1 || source[3] > 1)
+        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.TooManyLeases || source[2] > 2 || source[3] > 1)
         {
             return false;
         }
@@ -222,6 +246,12 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             previous = item;
         }
 
+        RangeQuery? deferred = null;
+        if (header[2] == 2 && (deferred = ReadDeferred(ref source)) is null)
+        {
+            return false;
+        }
+
         KvResult read = new(
             (KvStatus)header[1],
             Revision: BinaryPrimitives.ReadInt64LittleEndian(header[8..]),
@@ -230,6 +260,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             previous)
         {
             Lease = lease,
+            Deferred = deferred,
         };
         uint partCount = BinaryPrimitives.ReadUInt32LittleEndian(header[4..]);
         if (read is not { Revision: >= 0, Version: >= 0, Deleted: >= 0 } || !TryReadParts(ref source, partCount, depthLeft, out KvResult[]? parts))
@@ -239,6 +270,21 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
         result = parts is null ? read : read with { Parts = parts };
         return true;
+    }
+
+    private static RangeQuery? ReadDeferred(ref ReadOnlySpan<byte> source)
+    {
+        int length = source.Length < DeferredHeaderBytes ? 0 : BinaryPrimitives.ReadInt32LittleEndian(source[4..]);
+        if (length < CommandLayout.StartBytes || length > source.Length - DeferredHeaderBytes
+            || !CommandLayout.TryRead(source.Slice(DeferredHeaderBytes, length), out ReadRangeCommand read)
+            || read.Query.Range.Start.Length > KvCommand.KeyBytesMax || read.Query.Range.End?.Length > KvCommand.KeyBytesMax + 1)
+        {
+            return null;
+        }
+
+        RangeQuery query = read.Query with { LastOrdinal = BinaryPrimitives.ReadInt32LittleEndian(source) };
+        source = source[(DeferredHeaderBytes + length)..];
+        return query;
     }
 
     private static bool TryReadParts(ref ReadOnlySpan<byte> source, uint count, int depthLeft, out KvResult[]? parts)

@@ -63,7 +63,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
 
         // A node sends this with the cluster's permissions, so it must not delete keys. They stay until their lease ends.
         KvLease lease = state.Leases.Find(Lease)!;
-        if (state.Rules >= RulesVersion.V2 && !lease.KeySet.IsEmpty)
+        if (state.Rules >= RulesVersion.V2 && lease.KeySet.Count > 0)
         {
             state.Locks.LeaseEnded(Lease, state);
         }

@@ -110,7 +110,7 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
             return entry.Unchanged(KvStatus.SessionExpired);
         }
 
-        if (state.Results.IsFullFor(key.Account))
+        if (state.Results.IsFullFor(key.Account, state.Rules >= RulesVersion.V3 ? state.Limits.EffectiveQuotaBytes : long.MaxValue))
         {
             return entry.Unchanged(KvStatus.TooManyKeys);
         }

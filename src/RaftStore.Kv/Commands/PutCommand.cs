@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv;
 
@@ -62,12 +62,16 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>What the put adds to the store's size.</summary>
     internal int StoredBytes(VersionedKey was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesOfOne : 0);
 
+    /// <summary>By how much the put raises <see cref="KvState.LiveBytes"/> since rules version 3, about. A key on a lease is also in that lease.</summary>
+    internal int GrowthBytes(VersionedKey was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
+        + (Lease.Kind is PutLeaseKind.New or PutLeaseKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
+
     /// <summary>The key's value after the put.</summary>
-    internal ReadOnlySpan<byte> ValueFor(VersionedKey was) => KeepsValue && was.IsLive ? was.Newest.Value : Value;
+    internal ReadOnlySpan<byte> ValueFor(VersionedKey was) => KeepsValue && was.Live is { } live ? live.Value : Value;
 
     /// <summary>Whether the key can be put like this.</summary>
     /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>
-    internal KvStatus Check(LeaseTable leases, VersionedKey was) => KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(leases, was);
+    internal KvStatus Check(KvState state, VersionedKey was) => KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(state, was);
 
     /// <summary>The key.</summary>
     internal ReadOnlySpan<byte> Key { get; }
@@ -186,18 +190,18 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.TooLarge);
         }
 
-        VersionedKey was = state.Root.Find(Key);
+        VersionedKey was = state.Versions.Find(Key);
         if (!Condition.Holds(was.Live))
         {
             return entry.Unchanged(KvStatus.ConditionFailed, was.Live);
         }
 
-        if (Check(state.Leases, was) is var status and not KvStatus.Done)
+        if (Check(state, was) is var status and not KvStatus.Done)
         {
             return entry.Unchanged(status);
         }
 
-        if (!entry.HasCheckedRoom && !state.HasRoomFor(StoredBytes(was)))
+        if (!entry.HasCheckedRoom && !state.HasRoomFor(StoredBytes(was), GrowthBytes(was)))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
         }

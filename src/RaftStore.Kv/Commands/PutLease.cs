@@ -1,6 +1,6 @@
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv;
 
@@ -57,17 +57,17 @@ public readonly record struct PutLease
 
     /// <summary>Whether the key can have this lease.</summary>
     /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>
-    internal KvStatus Check(LeaseTable leases, VersionedKey was)
+    internal KvStatus Check(KvState state, VersionedKey was)
     {
         if (!IsMove(was))
         {
             return Kind == PutLeaseKind.Kept && !was.IsLive ? KvStatus.KeyNotFound : KvStatus.Done;
         }
 
-        return leases.Find(Number) switch
+        return state.Leases.Find(Number) switch
         {
             null or { IsOfOneKey: true } => KvStatus.LeaseNotFound,
-            { KeySet.Count: >= KvLease.KeysMax } => KvStatus.LeaseFull,
+            { KeySet.Count: >= KvLease.KeysMax } when state.Rules < RulesVersion.V3 => KvStatus.LeaseFull,
             _ => KvStatus.Done,
         };
     }
@@ -84,7 +84,7 @@ public readonly record struct PutLease
     internal long Take(KvState state, VersionedKey was) => Kind switch
     {
         PutLeaseKind.New => GrantLeaseCommand.Grant(state, id: 0, Number, isOfOneKey: true).Id,
-        PutLeaseKind.Kept => was.Newest.Stamp.Lease,
+        PutLeaseKind.Kept => was.Newest!.Value.Stamp.Lease,
         _ => Number,
     };
 }

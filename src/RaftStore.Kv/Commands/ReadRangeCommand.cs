@@ -1,13 +1,12 @@
-using RaftStore.Kv.State;
 using System.Buffers.Binary;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Index;
+using RaftStore.Kv.State;
 
 namespace RaftStore.Kv;
 
 /// <summary>Reads the keys of a range, inside a transaction: it sees the writes before it, unless it reads an older revision.</summary>
 /// <remarks>Its result has a part for each item. Its number of deleted keys is the number of keys in the range, and its version is 1 if the limit left out
-/// some items.
+/// some items. Or it has none of these, but a <see cref="KvResult.Deferred"/>.
 /// <code>
 ///  0  kind 6, format 1, flags (bit 0: the range has an end, 1: keys only, 2: only count, 3: descending, 4 to 6: the order), 0
 ///  4  u32  bytes of the start, which is inclusive
@@ -110,15 +109,7 @@ internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
 
     bool ICommand<ReadRangeCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.MayRead(Query.Range);
 
-    KvResult ICommand<ReadRangeCommand>.Apply(AppliedEntry entry) => ReadFrom(entry.State.Root, entry.State.Revision);
-
-    /// <summary>Reads the keys as they are now, or as they were at the query's revision.</summary>
-    internal KvResult ReadFrom(TreeRoot root, long revision)
-    {
-        RangeAnswer answer = root.Answer(Query);
-        KvResult[] items = [.. answer.Items.Select(item => new KvResult(KvStatus.Done, revision, 0, 0, item))];
-        return new KvResult(KvStatus.Done, revision, answer.More ? 1 : 0, answer.Count, null) { Parts = items };
-    }
+    KvResult ICommand<ReadRangeCommand>.Apply(AppliedEntry entry) => entry.Read(Query);
 
     private static long NumberAt(ReadOnlySpan<byte> bytes, int place) => BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (place * sizeof(long)))..]);
 }

@@ -1,7 +1,7 @@
 using System.Collections;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv;
 
@@ -68,7 +68,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         state.Locks.LeaseEnded(lease.Id, state);
         foreach (byte[] key in lease.KeySet)
         {
-            VersionedKey held = state.Root.Find(key);
+            VersionedKey held = state.Versions.Find(key);
             KvInvariant.Check(held.Live?.Stamp.Lease == lease.Id, "a lease held a key that does not belong to it");
             state.Delete(held, hasExpired ? lease.Id : 0);
             yield return null;

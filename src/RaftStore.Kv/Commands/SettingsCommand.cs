@@ -77,10 +77,20 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
 
-    bool ICommand<SettingsCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.Admin.HasFlag(AdminRights.Settings);
+    /// <remarks>The leader proposes an automatic setting without an account. No API passes one on.</remarks>
+    bool ICommand<SettingsCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.Admin.HasFlag(AdminRights.Settings)
+        || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 
     KvResult ICommand<SettingsCommand>.Apply(AppliedEntry entry)
     {
+        for (ReadOnlySpan<byte> rest = Changes; !rest.IsEmpty; rest = rest[ChangeBytes..])
+        {
+            if (ReadChange(rest) is var (id, value) && KvSetting.Find(id)!.RulesFor(value) > entry.State.Rules)
+            {
+                return entry.Unchanged(KvStatus.TooLarge);
+            }
+        }
+
         entry.State.Limits = ApplyTo(entry.State.Limits);
         return entry.Unchanged(KvStatus.Done);
     }

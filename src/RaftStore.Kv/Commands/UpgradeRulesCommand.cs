@@ -55,6 +55,11 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
     {
         if (Version > entry.State.Rules)
         {
+            if (Version >= RulesVersion.V3 && entry.State.Rules < RulesVersion.V3)
+            {
+                entry.State.Limits = entry.State.Limits.ForRulesV3();
+            }
+
             entry.State.Rules = Version;
         }
 

@@ -1,23 +1,30 @@
 using System.Buffers.Binary;
-using System.Runtime.InteropServices;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv;
 
-/// <summary>Builds a store from the blocks that <see cref="KvView.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. One thread at
+/// <summary>Builds a store from the blocks that <see cref="KvReader.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. One thread at
 /// a time.</summary>
 /// <remarks>It reads part by part, in the order of the format. Each part gives the length of the next, and no length is accepted beyond the largest that a
-/// key or a value may have.</remarks>
+/// key or a value may have. Versions come in the order of the index, so each is appended without a search.</remarks>
 public sealed class KvSnapshotLoader
 {
     private readonly byte[] _numbers = new byte[SnapshotFormat.HeaderBytes];
-    private readonly byte[] _key = new byte[KvCommand.KeyBytesMax];
-    private readonly List<KeyVersion> _versionsOfKey = [];
-    private readonly List<KeyVersion> _events = [];
-    private readonly KvSnapshotTally? _tally;
+    private readonly bool _checksOnly;
+
+    // The current key, followed by its current value.
+    private byte[] _keyAndValue = new byte[2 * KvCommand.KeyBytesMax];
+    private readonly byte[] _lastKey = new byte[KvCommand.KeyBytesMax];
+    private int _lastKeyBytes;
+    private VersionTotals _totals;
+
+    // The key's version before the current one, and its bytes if it is not a tombstone.
+    private VersionStamp _previous;
+    private KeyVersion? _previousVersion;
+    private int _previousBytes;
 
     // The current part: up to _wantedBytes of _target, of which _filledBytes are already there.
     private Part _part = Part.Header;
@@ -31,7 +38,6 @@ public sealed class KvSnapshotLoader
     private int _tablesLeft;
     private Table? _table;
     private long _recordsLeft;
-    private KeyVersion? _lastKey;
     private int _keyBytes;
     private long _keysLeft;
     private long _versionsLeft;
@@ -49,7 +55,7 @@ public sealed class KvSnapshotLoader
     public KvSnapshotLoader(bool checksOnly)
     {
         _target = _numbers;
-        _tally = checksOnly ? new KvSnapshotTally() : null;
+        _checksOnly = checksOnly;
     }
 
     private enum Part
@@ -97,38 +103,29 @@ public sealed class KvSnapshotLoader
     /// <exception cref="FormatException">As for <see cref="Complete"/>.</exception>
     public KvSnapshotFacts Check()
     {
-        if (_part != Part.End || _header is null || _tally is null)
-        {
-            throw Refusal($"The snapshot ends before its last key, or part of it was refused.");
-        }
-
-        _part = Part.Refused;
-        return _tally.Facts(_header, _hash) ?? throw Mismatch(_tally.Keys, _tally.StoredBytes);
-    }
-
-    /// <summary>Returns the store, complete and published.</summary>
-    /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
-    public KvStore Complete()
-    {
-        if (_part != Part.End || _header is null || _state is null)
+        if (_part != Part.End || _header is null)
         {
             throw Refusal($"The snapshot ends before its last key, or part of it was refused.");
         }
 
         // A second store over the same state would change objects that the first one owns.
         _part = Part.Refused;
-        _state.RestoreCounters(_header, EventsInOrder());
-        StateSummary loaded = _state.Summarise();
-        if (loaded.EntryCount != _header.EntryCount || loaded.StoredBytes != _header.StoredBytes || loaded.Hash() != _hash)
-        {
-            throw Mismatch(loaded.EntryCount, loaded.StoredBytes);
-        }
-
-        return new KvStore(_state);
+        StateSummary counted = _header with { VersionSum = _totals.HashSum };
+        return counted.Matches(_totals) && counted.Hash() == _hash
+            ? new KvSnapshotFacts(counted.Revision, counted.CompactedRevision, counted.AppliedIndex, counted.ClusterTimeMs, _totals.LiveKeys, _totals.Versions,
+                counted.StoredBytes, counted.HashText())
+            : throw Refusal($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
     }
 
-    private static FormatException Mismatch(long keys, long bytes)
-        => Refusal($"The snapshot's {keys} keys of {bytes} bytes do not match the state hash that it records.");
+    /// <summary>Returns the store, complete and published.</summary>
+    /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
+    public KvStore Complete()
+    {
+        KvInvariant.Check(!_checksOnly, "a loader that only checks was asked for its store");
+        Check();
+        _state!.Restore(_header!, _totals);
+        return new KvStore(_state);
+    }
 
     private static FormatException Refusal(FormattableString why) => new(FormattableString.Invariant(why));
 
@@ -155,7 +152,7 @@ public sealed class KvSnapshotLoader
                     TakeKeyHeader();
                     break;
                 case Part.Key:
-                    Expect(Part.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
+                    TakeKey();
                     break;
                 case Part.VersionHeader:
                     TakeVersionHeader();
@@ -217,59 +214,67 @@ public sealed class KvSnapshotLoader
         }
 
         _keyBytes = (int)keyBytes;
-        Expect(Part.Key, _key, _keyBytes);
+        Expect(Part.Key, _keyAndValue, _keyBytes);
+    }
+
+    private void TakeKey()
+    {
+        ReadOnlySpan<byte> key = _keyAndValue.AsSpan(0, _keyBytes);
+        if (key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0)
+        {
+            throw Refusal($"The snapshot's keys are not in order.");
+        }
+
+        key.CopyTo(_lastKey);
+        (_lastKeyBytes, _previous, _previousVersion, _previousBytes) = (_keyBytes, default, null, 0);
+        _totals.Keys++;
+        Expect(Part.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
     }
 
     private void TakeVersionHeader()
     {
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
-        long after = _versionsOfKey.Count == 0 ? 0 : _versionsOfKey[^1].ModRevision;
-        if (_stamp.ModRevision <= after || _stamp.ModRevision > _header!.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)
+
+        // An event follows the version that it replaced. Only a key's first version may be older than history.
+        bool follows = _stamp.ModRevision > _header!.DroppedRevision
+            ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
+        if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)
         {
-            throw Refusal($"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {after}.");
+            throw Refusal(
+                $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previous.ModRevision}.");
         }
 
-        // The value is read into its final place: after its key, in one array.
-        byte[] keyAndValue = GC.AllocateUninitializedArray<byte>(_keyBytes + valueBytes);
-        _key.AsSpan(0, _keyBytes).CopyTo(keyAndValue);
-        Expect(Part.Value, keyAndValue, keyAndValue.Length, _keyBytes);
+        if (_keyAndValue.Length < _keyBytes + valueBytes)
+        {
+            Array.Resize(ref _keyAndValue, Math.Max(_keyBytes + valueBytes, _keyAndValue.Length / 4 * 5));
+        }
+
+        Expect(Part.Value, _keyAndValue, _keyBytes + valueBytes, _keyBytes);
     }
 
     private void TakeVersion()
     {
-        KeyVersion version = new(_target, _keyBytes, _stamp);
-        _tally?.Add(version, isNewest: _versionsLeft == 1);
-        if (_tally is not null)
+        KvItemSpan version = new(_keyAndValue.AsSpan(0, _wantedBytes), _keyBytes, _stamp);
+        _totals.Add(version, _previousBytes);
+        (_previous, _previousBytes) = (_stamp, _stamp.IsTombstone ? 0 : _wantedBytes);
+        if (!_checksOnly)
         {
-            // Only the last one is needed, to check that the next has a later revision.
-            _versionsOfKey.Clear();
+            VersionStore store = _state!.Versions;
+            bool isEvent = _stamp.ModRevision > _header!.DroppedRevision;
+            _previousVersion = store.Append(new VersionedKey(store.Index.End, _previousVersion), version.Key, version.Value, _stamp, isEvent);
         }
 
-        _versionsOfKey.Add(version);
-        if (_tally is null && version.ModRevision > _header!.DroppedRevision)
-        {
-            _events.Add(version);
-        }
-
-        _versionsLeft--;
-        if (_versionsLeft > 0)
+        if (--_versionsLeft > 0)
         {
             Expect(Part.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
             return;
         }
 
-        if (_lastKey is not null && _lastKey.Key.SequenceCompareTo(version.Key) >= 0)
+        if (!_checksOnly && !_stamp.IsTombstone && !_state!.Leases.Move(version.Key, 0, _stamp.Lease))
         {
-            throw Refusal($"The snapshot's keys are not in order.");
+            throw Refusal($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");
         }
 
-        _lastKey = version;
-        if (_tally is null && !_state!.RestoreKey(new VersionedKey(version, VersionHistory.Of(CollectionsMarshal.AsSpan(_versionsOfKey)[..^1]))))
-        {
-            throw Refusal($"The snapshot holds a key of lease {version.Stamp.Lease}, which does not exist.");
-        }
-
-        _versionsOfKey.Clear();
         _keysLeft--;
         ExpectKeyOrEnd();
     }
@@ -320,33 +325,5 @@ public sealed class KvSnapshotLoader
         _target = target;
         _filledBytes = filledBytes;
         _wantedBytes = wantedBytes;
-    }
-
-    // The order of the event log: by revision, then by key.
-    private ReadOnlySpan<KeyVersion> EventsInOrder()
-    {
-        Span<KeyVersion> events = CollectionsMarshal.AsSpan(_events);
-        long[] revisions = new long[events.Length];
-        for (int i = 0; i < revisions.Length; i++)
-        {
-            revisions[i] = events[i].ModRevision;
-        }
-
-        revisions.AsSpan().Sort(events);
-        for (int start = 0, end; start < revisions.Length; start = end)
-        {
-            end = start + 1;
-            while (end < revisions.Length && revisions[end] == revisions[start])
-            {
-                end++;
-            }
-
-            if (end - start > 1)
-            {
-                events[start..end].Sort(static (left, right) => left.Key.SequenceCompareTo(right.Key));
-            }
-        }
-
-        return events;
     }
 }

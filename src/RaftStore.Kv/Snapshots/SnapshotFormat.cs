@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv.Snapshots;
 
@@ -48,11 +48,11 @@ namespace RaftStore.Kv.Snapshots;
 ///  24  i64  lease
 ///  32  i64  cluster time of the entry that made it, ms
 ///  40  u32  bytes of the value
-///  44  u32  zero
+///  44  i32  ordinal: how many changes its revision made before it; 0 before rules version 3
 ///  48  the value
 /// </code>
-/// The snapshot ends with the last key. The event log is not written: it consists of the versions above the dropped revision, ordered by revision and then
-/// by key.
+/// The snapshot ends with the last key. The event log is not written: it consists of the versions above the dropped revision, ordered by revision, ordinal
+/// and key.
 /// </remarks>
 internal static class SnapshotFormat
 {
@@ -152,7 +152,7 @@ internal static class SnapshotFormat
         return summary;
     }
 
-    internal static void WriteVersionHeader(Span<byte> target, KeyVersion version)
+    internal static void WriteVersionHeader(Span<byte> target, in KvItemSpan version)
     {
         VersionStamp stamp = version.Stamp;
         BinaryPrimitives.WriteInt64LittleEndian(target, stamp.CreateRevision);
@@ -160,8 +160,8 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], stamp.Version);
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], stamp.Lease);
         BinaryPrimitives.WriteInt64LittleEndian(target[32..], stamp.ClusterTimeMs);
-        BinaryPrimitives.WriteInt32LittleEndian(target[40..], version.ValueBytes);
-        BinaryPrimitives.WriteInt32LittleEndian(target[44..], 0);
+        BinaryPrimitives.WriteInt32LittleEndian(target[40..], version.Value.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(target[44..], stamp.Ordinal);
     }
 
     /// <exception cref="FormatException">The numbers are impossible for a version.</exception>
@@ -172,12 +172,12 @@ internal static class SnapshotFormat
             ModRevision: BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
             Version: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
             Lease: BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
-            ClusterTimeMs: BinaryPrimitives.ReadInt64LittleEndian(source[32..]));
+            ClusterTimeMs: BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
+            Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]));
         uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]);
         bool tombstone = stamp.Version == 0;
         bool sane = claimedBytes <= KvCommand.ValueBytesMax
-            && BinaryPrimitives.ReadUInt32LittleEndian(source[44..]) == 0
-            && stamp is { Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }
+            && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }
             && (tombstone ? stamp.CreateRevision == 0 && claimedBytes == 0 : stamp.CreateRevision > 0 && stamp.CreateRevision <= stamp.ModRevision);
         if (!sane)
         {

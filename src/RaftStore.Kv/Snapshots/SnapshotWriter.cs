@@ -1,122 +1,155 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using RaftStore.Kv.Index;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Writes a view as a snapshot, step by step. Its memory use does not depend on the size of the store or of a value.</summary>
+/// <summary>Writes a state as a snapshot, step by step, while the store moves on. It holds one version in memory at a time, or a few short ones.</summary>
 /// <remarks>Everything written is hashed again and must match the hash that the state has maintained. So if a bit has flipped in memory, the wrong state is
 /// neither sent to another node nor saved here, where it would be the only copy once the log is dropped.</remarks>
-internal sealed class SnapshotWriter(IBufferWriter<byte> target)
+internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target)
 {
     /// <summary>Bytes per step: small enough to limit the rate evenly and to buffer for many clients, large enough to cost nothing.</summary>
     private const int StepBytes = 64 << 10;
 
-    private readonly KvSnapshotTally _tally = new();
+    /// <summary>Bytes to copy under the read lock at a time: about a hundred versions.</summary>
+    private const int BatchBytes = 16 << 10;
+
+    private readonly ArrayBufferWriter<byte> _batch = new(2 * BatchBytes);
+    private readonly ChangeId _dropped = ChangeId.EndOf(summary.DroppedRevision);
+    private readonly ChangeId _last = ChangeId.EndOf(summary.Revision);
+    private VersionTotals _totals;
     private long _writtenBytes;
     private long _reportedBytes;
 
+    // Where the next batch begins: after this key's versions up to a change. If some of them are left to write, how many, and the size of the one before.
+    private byte[] _key = [];
+    private ChangeId _after;
+    private long _versionsLeft;
+    private int _replacedBytes;
+
     /// <summary>Writes while it is enumerated; each step returns the bytes written so far, the last one the total.</summary>
     /// <exception cref="KvInvariantException">After the last key: the state in memory is not the one that was applied.</exception>
-    internal IEnumerable<long> Steps(KvView view)
+    internal IEnumerable<long> Steps()
     {
-        TableView[] tables = [.. view.Summary.Tables.Filled];
-        SnapshotFormat.WriteHeader(target.GetSpan(SnapshotFormat.HeaderBytes), view.Summary, tables.Length);
-        Advance(SnapshotFormat.HeaderBytes);
-        foreach (TableView table in tables)
+        foreach (ReadOnlyMemory<byte> part in Parts())
         {
-            SnapshotFormat.WriteTableHeader(target.GetSpan(SnapshotFormat.TableHeaderBytes), table);
-            Advance(SnapshotFormat.TableHeaderBytes);
-            foreach (ReadOnlyMemory<byte> record in table.Records())
+            for (int done = 0; done < part.Length;)
             {
-                BinaryPrimitives.WriteInt32LittleEndian(target.GetSpan(SnapshotFormat.RecordHeaderBytes), record.Length);
-                Advance(SnapshotFormat.RecordHeaderBytes);
-                for (int done = 0; done < record.Length;)
+                Span<byte> free = target.GetSpan();
+                int count = Math.Min(Math.Min(free.Length, part.Length - done), StepBytes);
+                part.Span.Slice(done, count).CopyTo(free);
+                target.Advance(count);
+                (done, _writtenBytes) = (done + count, _writtenBytes + count);
+                if (_writtenBytes - _reportedBytes >= StepBytes)
                 {
-                    done += WritePart(record.Span[done..]);
-                    if (IsStepOver())
-                    {
-                        yield return _writtenBytes;
-                    }
+                    yield return _reportedBytes = _writtenBytes;
                 }
             }
         }
 
-        TreeCursor cursor = new(view.Root);
-        for (bool more = cursor.SeekFrom([]); more; more = cursor.MoveNext())
-        {
-            VersionedKey entry = cursor.Current;
-            int olderCount = entry.Older?.Count ?? 0;
-            WriteKey(entry, olderCount + 1);
-            for (int i = 0; i <= olderCount; i++)
-            {
-                KeyVersion version = i < olderCount ? entry.Older![i] : entry.Newest;
-                _tally.Add(version, isNewest: i == olderCount);
-                SnapshotFormat.WriteVersionHeader(target.GetSpan(SnapshotFormat.VersionHeaderBytes), version);
-                Advance(SnapshotFormat.VersionHeaderBytes);
-                for (int done = 0; done < version.ValueBytes;)
-                {
-                    done += WritePart(version.Value[done..]);
-                    if (IsStepOver())
-                    {
-                        yield return _writtenBytes;
-                    }
-                }
-
-                if (IsStepOver())
-                {
-                    yield return _writtenBytes;
-                }
-            }
-        }
-
-        if (!_tally.Agrees(view.Summary))
+        if (!summary.Matches(_totals))
         {
             KvInvariant.Broken(
-                $"the {_tally.Keys} keys of {_tally.StoredBytes} bytes in memory do not match the state hash at applied index {view.Summary.AppliedIndex}");
+                $"the {_totals.Keys} keys of {_totals.StoredBytes} bytes in memory do not match the state hash at applied index {summary.AppliedIndex}");
         }
 
         yield return _writtenBytes;
     }
 
-    private void WriteKey(VersionedKey entry, int versions)
+    private IEnumerable<ReadOnlyMemory<byte>> Parts()
     {
-        Span<byte> header = target.GetSpan(SnapshotFormat.KeyHeaderBytes);
-        BinaryPrimitives.WriteInt32LittleEndian(header, entry.Newest.KeyBytes);
-        BinaryPrimitives.WriteInt32LittleEndian(header[4..], versions);
-        Advance(SnapshotFormat.KeyHeaderBytes);
-        for (int done = 0; done < entry.Newest.KeyBytes;)
+        TableView[] tables = [.. summary.Tables.Filled];
+        byte[] header = new byte[SnapshotFormat.HeaderBytes];
+        SnapshotFormat.WriteHeader(header, summary, tables.Length);
+        yield return header;
+        foreach (TableView table in tables)
         {
-            done += WritePart(entry.Newest.Key[done..]);
+            SnapshotFormat.WriteTableHeader(header, table);
+            yield return header.AsMemory(0, SnapshotFormat.TableHeaderBytes);
+            foreach (ReadOnlyMemory<byte> record in table.Records())
+            {
+                BinaryPrimitives.WriteInt32LittleEndian(header, record.Length);
+                yield return header.AsMemory(0, SnapshotFormat.RecordHeaderBytes);
+                yield return record;
+            }
+        }
+
+        for (bool hasMore = true; hasMore; _batch.ResetWrittenCount())
+        {
+            hasMore = CopyBatch();
+            yield return _batch.WrittenMemory;
         }
     }
 
-    /// <summary>Writes as much as fits in the target's buffer, and at most one step's worth.</summary>
-    private int WritePart(ReadOnlySpan<byte> bytes)
+    /// <returns>False after the last version.</returns>
+    private bool CopyBatch()
     {
-        Span<byte> free = target.GetSpan();
-        int count = Math.Min(Math.Min(free.Length, bytes.Length), StepBytes);
-        bytes[..count].CopyTo(free);
-        Advance(count);
-        return count;
-    }
-
-    private void Advance(int count)
-    {
-        target.Advance(count);
-        _writtenBytes += count;
-    }
-
-    private bool IsStepOver()
-    {
-        if (_writtenBytes - _reportedBytes < StepBytes)
+        using StoreLock.Scope scope = store.EnterRead(_dropped);
+        IndexCursor at = store.Index.Seek(_key, _after).Normalized;
+        for (int i = 0; at.HasSlot; i++)
         {
-            return false;
+            KeyVersion version = store[at.Slot.Address];
+            if (_versionsLeft == 0 && BeginKey(version, at) is var first && first != at)
+            {
+                at = first;
+                version = _versionsLeft > 0 ? store[at.Slot.Address] : version;
+            }
+
+            if (_versionsLeft > 0)
+            {
+                Copy(version.AsSpan());
+                at = _versionsLeft == 0 && at.Slot.State == SlotState.Superseded ? store.Index.SeekFrom(at, version.Key, ChangeId.Latest) : at.Next;
+            }
+
+            if (i >= VersionStore.ReadBatch || _batch.WrittenCount >= BatchBytes)
+            {
+                (_key, _after) = (version.Key.ToArray(), _versionsLeft > 0 ? version.Stamp.Id : ChangeId.Latest);
+                return true;
+            }
         }
 
-        _reportedBytes = _writtenBytes;
-        return true;
+        return false;
+    }
+
+    /// <summary>Counts the versions of a key that belong to the state: the one at the dropped revision, unless that is a tombstone, and all up to the
+    /// last revision.</summary>
+    /// <returns>The first of them; the next key if there is none.</returns>
+    private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
+    {
+        ReadOnlySpan<byte> key = oldest.Key;
+        _versionsLeft = oldest.Stamp.Id.IsAfter(_last) ? 0 : 1;
+        if (at.Slot.State == SlotState.Superseded)
+        {
+            at = store.Index.SeekFrom(at, key, _dropped);
+            IndexCursor end = store.Index.SeekFrom(at, key, _last);
+            at = store.VersionBefore(at, key) is { IsTombstone: false } ? at.Previous!.Value : at;
+            _versionsLeft = at.Leaf == end.Leaf ? end.Position - at.Position : end.Rank().Versions - at.Rank().Versions;
+        }
+
+        if (_versionsLeft == 0)
+        {
+            return store.Index.SeekFrom(at, key, ChangeId.Latest);
+        }
+
+        Span<byte> header = _batch.GetSpan(SnapshotFormat.KeyHeaderBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(header, key.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(header[4..], (uint)_versionsLeft);
+        _batch.Advance(SnapshotFormat.KeyHeaderBytes);
+        _batch.Write(key);
+        (_totals.Keys, _replacedBytes) = (_totals.Keys + 1, 0);
+        return at;
+    }
+
+    private void Copy(in KvItemSpan version)
+    {
+        _totals.Add(version, _replacedBytes);
+        _replacedBytes = version.Stamp.IsTombstone ? 0 : version.KeyAndValue.Length;
+        _versionsLeft--;
+        SnapshotFormat.WriteVersionHeader(_batch.GetSpan(SnapshotFormat.VersionHeaderBytes + version.Value.Length), version);
+        _batch.Advance(SnapshotFormat.VersionHeaderBytes);
+        _batch.Write(version.Value);
     }
 }

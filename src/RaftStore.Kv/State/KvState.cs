@@ -1,26 +1,25 @@
-using RaftStore.Kv.Index;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Versions;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>The replicated state, as the applying thread changes it: the index, its history, and the sums over both. It knows versions and revisions;
-/// the files in <c>Commands</c> know what a command means.</summary>
+/// <summary>The replicated state, as the applying thread changes it: the versions, their history, and the sums over both. The files in <c>Commands</c> know
+/// what a command means.</summary>
 /// <remarks>
-/// History. Every version since the dropped revision is an event, ordered by revision. The oldest revision in history may be dropped when the compacted
-/// revision has reached it. It may also be dropped when at least <see cref="KvLimits.HistoryRevisionsMin"/> revisions follow it, and either it is older than
-/// <see cref="KvLimits.HistoryAgeMs"/> of cluster time or history is larger than <see cref="KvLimits.HistoryBytesMax"/>. Dropping revision R makes R the
-/// oldest readable one. The versions that its events replaced are removed, and so are its tombstones, because a missing key and one that ended at R read the
-/// same from R onwards.
+/// History. Every version since the dropped revision is an event, ordered by revision. Dropping revision R makes R the oldest readable one. The versions that
+/// its events replaced leave the state, and so do its tombstones, because a missing key and one that ended at R read the same from R onwards. Their memory is
+/// reclaimed later, by each node in its own time (<see cref="KvStore.Reclaim"/>). Nothing here may depend on whether that has happened.
 /// <para>A compaction request moves only the compacted revision, and does so at once. The revisions between it and the dropped revision are the backlog. No
 /// view reads them, but they belong to the state, its hash and its size until they are dropped.</para>
 /// <para>Each applied entry drops as many events as it created, <see cref="SpareTrims"/> more, and <see cref="TrimsPerMs"/> for each millisecond of cluster
-/// time since the previous entry. So the backlog does not grow while entries arrive. If many events become droppable at once, they are dropped slowly, and
-/// the applying thread keeps most of its time for writes. All nodes drop the same events at the same index. Revisions are dropped whole: if one has more
-/// events than the entry's share, the next entries drop fewer until that is made up for.</para>
+/// time since the previous entry, as far as <see cref="MayDrop"/> allows. If many events become droppable at once, they are dropped slowly, and the applying
+/// thread keeps most of its time for writes. Revisions are dropped whole: if one has more events than the entry's share, the next entries drop fewer until
+/// that is made up for. Since rules version 3, an entry also drops whatever it takes to make room for its own writes.</para>
 /// </remarks>
+#pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
+#pragma warning restore CA1001
 {
     /// <summary>How many events each entry drops on top of those it created, so that history shrinks even if time stands still. One is enough: a thousand
     /// entries applied together then drop at most a thousand events beyond their own.</summary>
@@ -33,12 +32,20 @@ internal sealed class KvState
     /// is a thousand events, a few milliseconds of work.</summary>
     internal const int TrimWindowMs = 32;
 
-    private readonly VersionTree _tree = new();
-    private readonly EventLog _events = new();
-    private VersionSum _versionSum;
+    /// <summary>Since rules version 3, a share has this many parts per event. Dropping an event that created its key frees nothing, and costs one.</summary>
+    private const int PartsPerTrim = 16;
 
-    // The events of the current entry, if it may write its keys in any order; null otherwise.
-    private List<KvChange>? _unsorted;
+    private VersionTotals _totals;
+
+    // The position of the oldest event that is not dropped.
+    private long _oldestEvent;
+
+    // What the dropped revision has replaced, in bytes.
+    private long _droppedBytes = long.MaxValue;
+
+    // How many changes the current entry has made, and what the state counted towards the quota before.
+    private int _changes;
+    private long _usedBytesBefore;
 
     // Whether the current entry has created a revision.
     private bool _hasRevision;
@@ -49,8 +56,9 @@ internal sealed class KvState
     private readonly SettingsTable _settings;
     private readonly RulesTable _rules;
 
-    internal KvState(KvLimits limits, TableSet? tables = null)
+    internal KvState(KvLimits limits, TableSet? tables = null, VersionStore? versions = null)
     {
+        Versions = versions ?? new VersionStore();
         Tables = tables ?? new TableSet();
         _settings = Tables.Get<SettingsTable>();
         _rules = Tables.Get<RulesTable>();
@@ -60,6 +68,9 @@ internal sealed class KvState
         Auth = Tables.Get<AuthTable>();
         _settings.Limits = limits;
     }
+
+    /// <summary>The storage engine.</summary>
+    internal VersionStore Versions { get; }
 
     /// <summary>The tables: data other than keys, such as the settings.</summary>
     internal TableSet Tables { get; }
@@ -93,9 +104,6 @@ internal sealed class KvState
     /// <summary>The account that asked for the current entry; 0 for nobody with an account. Not part of the replicated state.</summary>
     internal long Account { get; set; }
 
-    /// <summary>Collects the changes for a <see cref="ChangeObserver"/>; null if there is none. Not part of the replicated state.</summary>
-    internal List<KvChange>? Changes { get; set; }
-
     /// <summary>The newest revision. An empty store is at 1, as in etcd, so that 0 is never the revision of anything.</summary>
     internal long Revision { get; private set; } = 1;
 
@@ -104,8 +112,9 @@ internal sealed class KvState
     /// <summary>Everything up to this revision is dropped; never above <see cref="CompactedRevision"/>.</summary>
     internal long DroppedRevision { get; private set; }
 
-    /// <summary>True if readers still see the events of that revision. Not part of the replicated state.</summary>
-    internal bool HasDroppedRevision => DroppedRevision > 0 && _events.RemovedRevision == DroppedRevision;
+    /// <summary>True if readers still see the events of that revision, so that a watch can begin with it. Not if they would keep much memory that the quota
+    /// does not count. Not part of the replicated state.</summary>
+    internal bool HasDroppedRevision => _droppedBytes <= Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
 
     /// <summary>How many more events than their share the entries so far have dropped. The next entry may drop that many fewer.</summary>
     internal long OwedTrims { get; private set; }
@@ -114,53 +123,51 @@ internal sealed class KvState
 
     internal long ClusterTimeMs { get; private set; }
 
-    /// <summary>Entries started, and versions written and dropped, since this object was created. Not part of the state.</summary>
-    internal long Steps { get; private set; }
+    /// <summary>Entries started, versions written and dropped, and batches of keys compared, since this object was created. Not part of the state.</summary>
+    internal long Steps { get; set; }
 
-    /// <summary>Bytes of keys and values of all versions.</summary>
-    internal long StoredBytes { get; private set; }
+    /// <summary>The sums over all versions.</summary>
+    internal ref readonly VersionTotals Totals => ref _totals;
 
-    /// <summary>Maximum bytes of keys, versions and tables in a snapshot. Each key has a header, and so has each version, which is either an event
-    /// or the version before its key's first event.</summary>
-    internal long SnapshotBytes => StoredBytes + (_tree.EntryCount * (SnapshotFormat.KeyHeaderBytes + SnapshotFormat.VersionHeaderBytes))
-        + (EventCount * SnapshotFormat.VersionHeaderBytes) + Tables.StoredBytes;
+    /// <summary>Maximum bytes of keys, versions and tables in a snapshot.</summary>
+    internal long SnapshotBytes
+        => _totals.StoredBytes + (_totals.Keys * SnapshotFormat.KeyHeaderBytes) + (_totals.Versions * SnapshotFormat.VersionHeaderBytes) + Tables.StoredBytes;
 
     /// <summary>The cost of the versions that are not live, as <see cref="KvLimits.HistoryBytesMax"/> counts it.</summary>
-    internal long HistoryBytes { get; private set; }
+    internal long HistoryBytes => IsV3 ? _totals.HistoryCost : _totals.HistoryCostBeforeV3;
 
-    /// <summary>The current index; valid until the next change.</summary>
-    internal TreeRoot Root => _tree.Root;
+    /// <summary>What counts towards the quota: keys and values, history and tables.</summary>
+    internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
-    /// <summary>The number of events still in history.</summary>
-    internal long EventCount => _events.Count;
+    /// <summary>The part of <see cref="UsedBytes"/> that does not give way to puts: since rules version 3 all but history, before that everything.</summary>
+    internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
+
+    /// <summary>The change after which the state is as it is now.</summary>
+    internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
     /// <summary>What must happen before history gets shorter.</summary>
-    internal HistoryWait HistoryWait
-    {
-        get
-        {
-            if (!_events.TryPeek(out KeyVersion? oldest))
-            {
-                return HistoryWait.Nothing;
-            }
-
-            if (MayDrop(oldest))
-            {
-                return HistoryWait.Entries;
-            }
-
-            return Revision - oldest.ModRevision >= Limits.HistoryRevisionsMin ? HistoryWait.Time : HistoryWait.Nothing;
-        }
-    }
+    internal HistoryWait HistoryWait => OldestEvent is not { } oldest ? HistoryWait.Nothing
+        : MayDrop(oldest) ? HistoryWait.Entries
+        : Revision - oldest.ModRevision >= Limits.HistoryRevisionsMin && Limits.HistoryAgeMs != KvLimits.None ? HistoryWait.Time
+        : HistoryWait.Nothing;
 
     /// <summary>Cluster time until the oldest event is old enough to drop, in milliseconds; 0 if it already is, or if there is none.</summary>
-    internal long HistoryAgeLeftMs => _events.TryPeek(out KeyVersion? oldest) ? Math.Max(0, oldest.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
+    internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
-    /// <summary>True if the quota allows this many more bytes. Keys, values, history and tables all count.</summary>
-    internal bool HasRoomFor(long bytes) => UsedBytes + bytes <= Limits.QuotaBytes && !Limits.IsReadOnly;
+    private bool IsV3 => Rules >= RulesVersion.V3;
 
-    /// <summary>What counts towards the quota.</summary>
-    internal long UsedBytes => StoredBytes + Tables.StoredBytes;
+    private int TrimCost => IsV3 ? PartsPerTrim : 1;
+
+    private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
+
+    /// <summary>True if history takes more than its share of the quota, or more than the live data leaves.</summary>
+    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.HistoryBytesMax);
+
+    /// <summary>True if the quota allows a write.</summary>
+    /// <param name="bytes">What it stores.</param>
+    /// <param name="growthBytes">By how much it raises <see cref="LiveBytes"/>, if that differs since rules version 3.</param>
+    internal bool HasRoomFor(long bytes, long? growthBytes = null) => !Limits.IsReadOnly
+        && ((IsV3 && growthBytes <= 0) || LiveBytes + (IsV3 ? growthBytes ?? bytes : bytes) <= Limits.EffectiveQuotaBytes);
 
     /// <summary>Whether the entry's sender may renew or end a lease, with its keys and its lock. True if there is no such lease.</summary>
     internal bool MayControlLease(long id, AccountRights rights)
@@ -183,7 +190,9 @@ internal sealed class KvState
         AppliedIndex = index;
         ClusterTimeMs = clusterTimeMs;
         _hasRevision = false;
-        _share = SpareTrims + (TrimsPerMs * Math.Min(elapsedMs, TrimWindowMs)) - OwedTrims;
+        _changes = 0;
+        _usedBytesBefore = UsedBytes;
+        _share = ((SpareTrims + (TrimsPerMs * Math.Min(elapsedMs, TrimWindowMs))) * TrimCost) - OwedTrims;
         Steps++;
     }
 
@@ -194,39 +203,36 @@ internal sealed class KvState
         _hasRevision = true;
     }
 
-    /// <summary>Call this if the current entry may write its keys in any order. History lists the events of a revision in the order of their keys, so they
-    /// are then sorted at the end.</summary>
-    internal void SortEvents() => _unsorted ??= [];
+    /// <summary>Call this if the current entry may write its keys in any order. Before rules version 3, history lists the events of a revision in the order of
+    /// their keys, so they are then sorted at the end.</summary>
+    internal void SortEvents()
+    {
+        if (!IsV3)
+        {
+            Versions.BeginUnsorted();
+        }
+    }
 
     /// <summary>Sets the value of a key in the current revision.</summary>
-    /// <param name="was">The index's current contents for the key.</param>
+    /// <param name="was">The key's lookup.</param>
     /// <param name="lease">The id of the key's lease, which must exist; 0 for none.</param>
     /// <returns>The new version.</returns>
-    internal KeyVersion Put(VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
+    internal KeyVersion Put(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
     {
         BeginRevision();
-        KeyVersion? live = was.Live;
-        VersionStamp stamp = new(
-            CreateRevision: live?.CreateRevision ?? Revision,
-            ModRevision: Revision,
-            Version: (live?.Version ?? 0) + 1,
-            Lease: lease,
-            ClusterTimeMs: ClusterTimeMs);
-        KeyVersion version = new(key, value, stamp);
-        Write(was, version);
-        KvInvariant.Check(Leases.Move(key, live?.Stamp.Lease ?? 0, lease), "a key was put under a lease that does not exist");
+        VersionStamp live = was.Live?.Stamp ?? new VersionStamp { CreateRevision = Revision };
+        KeyVersion version = Write(was, key, value, live.CreateRevision, live.Version + 1, lease);
+        KvInvariant.Check(Leases.Move(key, live.Lease, lease), "a key was put under a lease that does not exist");
         return version;
     }
 
     /// <summary>Deletes an existing key in the current revision.</summary>
     /// <param name="expiredLease">The id of the lease whose end deletes it; 0 if a client deleted it.</param>
-    internal void Delete(VersionedKey was, long expiredLease = 0)
+    internal void Delete(in VersionedKey was, long expiredLease = 0)
     {
-        KvInvariant.Check(was.IsLive, "a key that does not exist was deleted");
         BeginRevision();
-        VersionStamp stamp = new(CreateRevision: 0, ModRevision: Revision, Version: 0, Lease: expiredLease, ClusterTimeMs: ClusterTimeMs);
-        Write(was, new KeyVersion(was.Newest.Key, [], stamp));
-        Leases.Move(was.Newest.Key, was.Newest.Stamp.Lease, 0);
+        KeyVersion tombstone = Write(was, key: [], value: [], createRevision: 0, number: 0, expiredLease);
+        Leases.Move(tombstone.Key, was.Newest!.Value.Stamp.Lease, 0);
     }
 
     /// <summary>Makes a revision the oldest readable one. It must be above the present oldest one, and not above the current revision.</summary>
@@ -241,30 +247,28 @@ internal sealed class KvState
     /// <returns>False if there is more to drop: the entry has not ended.</returns>
     internal bool TryEndEntry(int eventsMax)
     {
-        if (_unsorted is { } unsorted)
-        {
-            _unsorted = null;
-            unsorted.Sort((left, right) => left.Version.Key.SequenceCompareTo(right.Version.Key));
-            unsorted.ForEach(Record);
-        }
+        Versions.EndUnsorted();
 
         // A revision is dropped whole, even beyond the share.
-        while (_events.TryPeek(out KeyVersion? oldest) && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest))))
+        while (OldestEvent is { } oldest
+            && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsV3 && IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
         {
             if (eventsMax-- == 0)
             {
                 return false;
             }
 
+            _droppedBytes = oldest.ModRevision == DroppedRevision ? _droppedBytes : 0;
             DroppedRevision = oldest.ModRevision;
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
-            _events.RemoveFirst();
+            _oldestEvent++;
             DropWhatEnded(oldest);
-            _share--;
+            _share -= oldest.Version == 1 ? 1 : TrimCost;
             Steps++;
         }
 
-        OwedTrims = Math.Max(0, -_share);
+        // What had to go at once must not hold up the next compaction for long.
+        OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
         return true;
     }
 
@@ -273,12 +277,6 @@ internal sealed class KvState
 
     /// <summary>Skips ahead to an index, if it is a later one. Only between two entries.</summary>
     internal void BumpIndex(long index) => AppliedIndex = Math.Max(AppliedIndex, index);
-
-    /// <summary>Freezes the index for readers.</summary>
-    internal TreeRoot Freeze() => _tree.Freeze();
-
-    /// <summary>The current events of history, for readers.</summary>
-    internal EventHistory FreezeEvents() => _events.Freeze();
 
     /// <summary>The whole state except the versions.</summary>
     internal StateSummary Summarise() => new()
@@ -289,32 +287,14 @@ internal sealed class KvState
         OwedTrims = OwedTrims,
         AppliedIndex = AppliedIndex,
         ClusterTimeMs = ClusterTimeMs,
-        EntryCount = _tree.EntryCount,
-        StoredBytes = StoredBytes,
-        VersionSum = _versionSum.Value,
+        EntryCount = _totals.Keys,
+        StoredBytes = _totals.StoredBytes,
+        VersionSum = _totals.HashSum,
         Tables = Tables.Freeze(),
     };
 
-    /// <summary>Adds a key from a snapshot. The keys must come in order, each once.</summary>
-    /// <returns>False if its lease does not exist.</returns>
-    internal bool RestoreKey(VersionedKey entry)
-    {
-        _tree.Insert(entry);
-        Count(entry.Newest);
-        HistoryBytes += entry.IsLive ? 0 : HistoryCost(entry.Newest);
-        for (int place = 0; place < (entry.Older?.Count ?? 0); place++)
-        {
-            Count(entry.Older![place]);
-            HistoryBytes += HistoryCost(entry.Older[place]);
-        }
-
-        return Leases.Move(entry.Newest.Key, 0, entry.Live?.Stamp.Lease ?? 0);
-    }
-
-    /// <summary>Completes the loading of a snapshot.</summary>
-    /// <param name="header">The snapshot's header.</param>
-    /// <param name="events">The versions since the dropped revision, in the order of <see cref="EventLog"/>.</param>
-    internal void RestoreCounters(StateSummary header, ReadOnlySpan<KeyVersion> events)
+    /// <summary>Completes the loading of a snapshot, whose versions are in <see cref="Versions"/>.</summary>
+    internal void Restore(StateSummary header, in VersionTotals totals)
     {
         Revision = header.Revision;
         CompactedRevision = header.CompactedRevision;
@@ -322,97 +302,47 @@ internal sealed class KvState
         OwedTrims = header.OwedTrims;
         AppliedIndex = header.AppliedIndex;
         ClusterTimeMs = header.ClusterTimeMs;
-        foreach (KeyVersion version in events)
-        {
-            _events.Append(version);
-        }
+        _totals = totals;
+        Versions.EndLoading(DroppedRevision);
     }
 
-    private static long HistoryCost(KeyVersion version) => version.StoredBytes + KvLimits.VersionOverheadBytes;
-
-    private void Write(VersionedKey was, KeyVersion version)
+    private KeyVersion Write(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
     {
-        if (was.IsPresent)
-        {
-            _tree.Replace(was, was.With(version));
-            HistoryBytes += was.IsLive ? HistoryCost(was.Newest) : 0;
-        }
-        else
-        {
-            _tree.Insert(was.With(version));
-        }
+        KeyVersion version = Versions.Append(was, key, value, new VersionStamp(createRevision, Revision, number, lease, ClusterTimeMs, IsV3 ? _changes : 0));
+        _totals.Add(version.AsSpan(), was.Live?.StoredBytes ?? 0);
 
-        HistoryBytes += version.IsTombstone ? HistoryCost(version) : 0;
-        Count(version);
-        if (_unsorted is { } unsorted)
-        {
-            unsorted.Add(new KvChange(version, was.Live));
-        }
-        else
-        {
-            Record(new KvChange(version, was.Live));
-        }
-
-        _share++;
+        // A dropped tombstone may still be in memory.
+        _totals.Keys += was.IsLive || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;
+        _changes++;
+        _share += TrimCost;
         Steps++;
+        return version;
     }
 
-    private void Record(KvChange change)
-    {
-        _events.Append(change.Version);
-        Changes?.Add(change);
-    }
-
-    private void Count(KeyVersion version)
-    {
-        StoredBytes += version.StoredBytes;
-        _versionSum.Add(version);
-    }
-
-    private bool MayDrop(KeyVersion oldest) =>
+    /// <summary>The oldest revision may go once it is compacted, too old, or history is too large.</summary>
+    private bool MayDrop(in KeyVersion oldest) =>
         oldest.ModRevision <= CompactedRevision
+        || (IsV3 && IsHistoryTooLarge)
         || (Revision - oldest.ModRevision >= Limits.HistoryRevisionsMin
-            && (ClusterTimeMs - oldest.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.HistoryBytesMax));
+            && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.HistoryBytesMax));
 
-    // The event's own revision has just become the dropped one. Events are dropped in order, so the only older version of its key is the one that the event
-    // replaced, and there is none if that was a tombstone.
-    private void DropWhatEnded(KeyVersion version)
+    // The event's own revision has just become the dropped one.
+    private void DropWhatEnded(in KeyVersion version)
     {
         if (version.Version == 1)
         {
             return;
         }
 
-        VersionedKey was = _tree.Root.Find(version.Key);
-        KvInvariant.Check(was.IsPresent, "history holds an event of a key that the index does not hold");
-        VersionHistory? older = was.Older;
-        if (older is not null && older.Oldest.ModRevision < version.ModRevision)
+        KeyVersion? found = version.IsTombstone ? Versions[version.DeletedAddress] : Versions.FindReplaced(version.Key, version.Stamp);
+        KvInvariant.Check(found is not null, "history holds an event, but not the version that it replaced");
+        KvItemSpan replaced = found.Value.AsSpan();
+        _totals.Remove(replaced);
+        _droppedBytes += replaced.KeyAndValue.Length + KvLimits.VersionOverheadBytes;
+        if (version.IsTombstone)
         {
-            Forget(older.Oldest);
-            older = older.DropOldest();
+            _totals.Remove(version.AsSpan());
+            _totals.Keys -= Versions.Find(version.Key).Newest?.Address == version.Address ? 1 : 0;
         }
-
-        if (!version.IsTombstone)
-        {
-            _tree.Replace(was, new VersionedKey(was.Newest, older));
-            return;
-        }
-
-        Forget(version);
-        if (older is null)
-        {
-            _tree.Remove(was);
-        }
-        else
-        {
-            _tree.Replace(was, new VersionedKey(was.Newest, older.DropOldest()));
-        }
-    }
-
-    private void Forget(KeyVersion version)
-    {
-        StoredBytes -= version.StoredBytes;
-        HistoryBytes -= HistoryCost(version);
-        _versionSum.Remove(version);
     }
 }

@@ -53,6 +53,9 @@ internal sealed record StateSummary
         (ulong)(Tables.Hash & ulong.MaxValue),
     ]);
 
+    /// <summary>True if these are the sums over its versions.</summary>
+    internal bool Matches(in VersionTotals totals) => (EntryCount, StoredBytes, VersionSum) == (totals.Keys, totals.StoredBytes, totals.HashSum);
+
     /// <summary>The state hash as users see it.</summary>
     internal string HashText() => Hash().ToString("x32", CultureInfo.InvariantCulture);
 }

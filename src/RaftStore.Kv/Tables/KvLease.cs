@@ -1,4 +1,4 @@
-using System.Collections.Immutable;
+using RaftStore.Kv.Tables;
 using RaftStore.Kv.Commands;
 
 namespace RaftStore.Kv;
@@ -16,7 +16,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>The longest time to live, in milliseconds, as in etcd: 285 years.</summary>
     public const long TtlMsMax = 9_000_000_000_000;
 
-    /// <summary>Maximum number of keys of one lease, because ending it deletes them in one entry.</summary>
+    /// <summary>Maximum number of keys of one lease before rules version 3.</summary>
     public const int KeysMax = KvCommand.RangeKeysMax;
 
     /// <summary>Its keys, in byte order.</summary>
@@ -33,7 +33,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     }
 
     /// <summary>The same set, for the applying thread.</summary>
-    internal ImmutableSortedSet<byte[]> KeySet { get; init; } = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
+    internal PackedKeySet KeySet { get; init; } = PackedKeySet.Empty;
 
     /// <summary>The account that made it; 0 if nobody with an account did.</summary>
     public long Owner { get; init; }
@@ -65,17 +65,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
         }
 
         // Usually one right covers all keys. Then there is no need to look at each.
-        return KeySet.IsEmpty
-            || rights.MayWrite(KeyRange.Between(KeySet.Min!, KeyRange.Only(KeySet.Max!).End!.Value))
-            || KeySet.All(key => rights.MayWrite(key));
+        return KeySet.Count == 0 || rights.IsEverything || rights.MayWrite(KeySet.Bounds) || KeySet.All(key => rights.MayWrite(key));
     }
 
     internal bool IsOwnedBy(long account) => Owner != 0 && Owner == account;
-
-    private sealed class ByteOrder : IComparer<byte[]>
-    {
-        internal static readonly ByteOrder Instance = new();
-
-        public int Compare(byte[]? x, byte[]? y) => x.AsSpan().SequenceCompareTo(y);
-    }
 }

@@ -21,9 +21,13 @@ internal sealed class LeaseTable : Table
     private LeaderSpan _leader;
     private LeasesView? _view;
     private long? _lastRestored;
+    private long _keyBytes;
 
     /// <inheritdoc/>
     internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesOfOne;
+
+    /// <summary>What rules version 3 counts towards the quota on top: the leases' copies of their keys, and the objects that hold them.</summary>
+    internal long ExtraBytes => _keyBytes + (_leases.Count * 128L);
 
     /// <summary>The number of leases.</summary>
     internal int Count => _leases.Count;
@@ -96,6 +100,7 @@ internal sealed class LeaseTable : Table
     internal void Remove(KvLease lease)
     {
         _order.Remove((lease.PlaceMs, lease.Id));
+        _keyBytes -= _leases[lease.Id].KeySet.Bytes;
         _leases = _leases.Remove(lease.Id);
         if (--_countOf[lease.Owner] == 0)
         {
@@ -140,14 +145,13 @@ internal sealed class LeaseTable : Table
 
         if (from != 0 && Find(from) is { } old)
         {
-            KvLease rest = old with { KeySet = old.KeySet.Remove(key.ToArray()) };
             if (old.IsOfOneKey)
             {
                 Remove(old);
             }
             else
             {
-                Put(rest);
+                Put(old with { KeySet = old.KeySet.Remove(key) });
             }
         }
 
@@ -161,7 +165,7 @@ internal sealed class LeaseTable : Table
             return false;
         }
 
-        Put(lease with { KeySet = lease.KeySet.Add(key.ToArray()) });
+        Put(lease with { KeySet = lease.KeySet.Add(key) });
         return true;
     }
 
@@ -196,6 +200,7 @@ internal sealed class LeaseTable : Table
 
     private void Put(KvLease lease)
     {
+        _keyBytes += lease.KeySet.Bytes - (Find(lease.Id)?.KeySet.Bytes ?? 0);
         _leases = _leases.SetItem(lease.Id, lease);
         _view = null;
     }

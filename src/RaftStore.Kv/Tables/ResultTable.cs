@@ -17,6 +17,9 @@ internal sealed class ResultTable(LeaseTable leases) : Table
     /// <summary>Maximum bytes of results. The last one may exceed it.</summary>
     internal const long BytesMax = 256L << 20;
 
+    /// <summary>What the objects of one result take in memory besides its record, in bytes.</summary>
+    private const long ObjectBytes = 256;
+
     /// <summary>How many old results each command with a key may forget: more than the one that it adds, so that the table gets shorter.</summary>
     private const int ForgottenAtOnce = 8;
 
@@ -33,13 +36,19 @@ internal sealed class ResultTable(LeaseTable leases) : Table
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
+    /// <summary>What rules version 3 counts towards the quota on top.</summary>
+    internal long ExtraBytes => _results.Count * ObjectBytes;
+
     /// <summary>True if it takes no further keys from this account. Anonymous callers (account 0) may fill it.</summary>
-    internal bool IsFullFor(long account)
+    /// <param name="quotaBytes">Records and objects may each take a sixteenth of this, but at least a mebibyte.</param>
+    internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
+        long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, BytesMax);
+        long maxCount = Math.Min(Math.Max(quotaBytes / 16, 1 << 20) / ObjectBytes, CountMax);
         (int count, long bytes) = _usageByAccount.GetValueOrDefault(account);
         return account == 0
-            ? _results.Count >= CountMax || _storedBytes >= BytesMax
-            : count >= ShareOf(CountMax, _results.Count) || bytes >= ShareOf(BytesMax, _storedBytes);
+            ? _results.Count >= maxCount || _storedBytes >= maxBytes
+            : count >= Math.Max(1, ShareOf(maxCount, _results.Count)) || bytes >= ShareOf(maxBytes, _storedBytes);
     }
 
     internal override TableView Freeze() => _view ??= new ResultsView(_results, _sum);

@@ -40,7 +40,7 @@ internal sealed class SettingsTable : Table
 
         _restored = id;
         long value = BinaryPrimitives.ReadInt64LittleEndian(record[sizeof(int)..]);
-        if (value < 0 || value > setting.Most)
+        if (value < 0 || (value > setting.Most && !setting.Allows(value)))
         {
             return false;
         }

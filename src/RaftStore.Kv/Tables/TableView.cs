@@ -14,7 +14,7 @@ public abstract class TableView
     /// <summary>Identifies the table in snapshots and in the state hash; never reused for another one.</summary>
     internal abstract uint Id { get; }
 
-    /// <summary>A hash over the table's contents. A large table updates it with every change, as <see cref="State.VersionSum"/> does.</summary>
+    /// <summary>A hash over the table's contents. A large table updates it with every change, as <see cref="State.VersionTotals"/> does.</summary>
     internal abstract UInt128 Hash { get; }
 
     /// <summary>The number of records.</summary>

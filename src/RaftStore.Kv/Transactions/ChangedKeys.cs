@@ -1,85 +1,132 @@
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
 using RaftStore.Kv.Commands;
 
 namespace RaftStore.Kv.Transactions;
 
 /// <summary>The keys that operations of a transaction change. A revision changes each key at most once, so no key may be put twice, or put and deleted. Two
-/// deletes may overlap, and so may the two branches of a nested transaction, because only one of them is carried out.</summary>
+/// deletes may overlap, and so may the two branches of a transaction, because only one of them is carried out.</summary>
 internal sealed class ChangedKeys
 {
-    private readonly List<ReadOnlyMemory<byte>> _puts = [];
-    private readonly List<KeyRange> _deletes = [];
+    private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = [];
+    private readonly List<(KeyRange Range, Branch Branch)> _deletes = [];
 
-    /// <summary>Returns what is wrong, or null.</summary>
-    internal static string? Check(TransactionPlan plan) => Of(plan.Success, out _) ?? Of(plan.Failure, out _);
-
-    private static string? Of(PlannedOperation[] operations, out ChangedKeys keys)
+    /// <summary>Returns what is wrong, or null. O(n log n), unless many operations name the same key.</summary>
+    internal static string? Check(TransactionPlan plan)
     {
-        keys = new ChangedKeys();
-        foreach (PlannedOperation operation in operations)
+        ChangedKeys keys = new();
+        keys.Add(plan, parent: null);
+        return keys.FindConflict() is { } key
+            ? FormattableString.Invariant($"a transaction changes the key '{System.Text.Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, 100)])}' twice")
+            : null;
+    }
+
+    /// <summary>The usual case, which needs no sorting.</summary>
+    private static bool HaveDistinctHashes(ReadOnlySpan<(ReadOnlyMemory<byte> Key, Branch Branch)> puts)
+    {
+        Span<ulong> hashes = stackalloc ulong[puts.Length];
+        for (int i = 0; i < puts.Length; i++)
         {
-            ChangedKeys next = new();
-            if (operation.Nested is { } nested)
+            hashes[i] = XxHash3.HashToUInt64(puts[i].Key.Span);
+            if (hashes[..i].Contains(hashes[i]))
             {
-                if ((Of(nested.Success, out ChangedKeys success) ?? Of(nested.Failure, out next)) is { } error)
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private void Add(TransactionPlan plan, Branch? parent)
+    {
+        Add(plan.Success, new Branch(plan, parent));
+        Add(plan.Failure, new Branch(plan, parent));
+    }
+
+    private void Add(PlannedOperation[] operations, Branch branch)
+    {
+        foreach ((ReadOnlyMemory<byte> command, TransactionPlan? nested) in operations)
+        {
+            if (nested is not null)
+            {
+                Add(nested, branch);
+            }
+            else if (CommandLayout.TryRead(command.Span, out PutCommand put))
+            {
+                _puts.Add((command[^(put.Key.Length + put.Value.Length)..^put.Value.Length], branch));
+            }
+            else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
+            {
+                _deletes.Add((KeyRange.Only(delete.Key.ToArray()), branch));
+            }
+            else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange))
+            {
+                _deletes.Add((deleteRange.Range, branch));
+            }
+        }
+    }
+
+    private ReadOnlyMemory<byte>? FindConflict()
+    {
+        Span<(ReadOnlyMemory<byte> Key, Branch Branch)> puts = CollectionsMarshal.AsSpan(_puts);
+        if (_deletes.Count == 0 && HaveDistinctHashes(puts))
+        {
+            return null;
+        }
+
+        puts.Sort(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+        for (int i = 0; i < puts.Length; i++)
+        {
+            for (int other = i + 1; other < puts.Length && puts[other].Key.Span.SequenceEqual(puts[i].Key.Span); other++)
+            {
+                if (!puts[i].Branch.Excludes(puts[other].Branch))
                 {
-                    return error;
+                    return puts[i].Key;
                 }
-
-                next.Add(success);
             }
-            else
+        }
+
+        foreach ((KeyRange range, Branch branch) in _deletes)
+        {
+            for (int i = ~puts.BinarySearch(new RangeStart(range)); i < puts.Length && range.Contains(puts[i].Key.Span); i++)
             {
-                next.Add(operation.Command);
+                if (!branch.Excludes(puts[i].Branch))
+                {
+                    return puts[i].Key;
+                }
             }
-
-            if (keys.Overlaps(next, out ReadOnlyMemory<byte> key))
-            {
-                return FormattableString.Invariant($"a transaction changes the key '{Shown(key)}' twice");
-            }
-
-            keys.Add(next);
         }
 
         return null;
     }
 
-    private static string Shown(ReadOnlyMemory<byte> key) => System.Text.Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, 100)]);
-
-    private void Add(ChangedKeys others)
+    /// <summary>Sorts after all keys before a range, and before all others.</summary>
+    private readonly struct RangeStart(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, Branch Branch)>
     {
-        _puts.AddRange(others._puts);
-        _deletes.AddRange(others._deletes);
+        public int CompareTo((ReadOnlyMemory<byte> Key, Branch Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
     }
 
-    private void Add(ReadOnlyMemory<byte> command)
+    /// <summary>One of the two branches of a transaction.</summary>
+    private sealed class Branch(TransactionPlan plan, Branch? parent)
     {
-        if (CommandLayout.TryRead(command.Span, out PutCommand put))
-        {
-            _puts.Add(put.Key.ToArray());
-        }
-        else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
-        {
-            _deletes.Add(KeyRange.Only(delete.Key.ToArray()));
-        }
-        else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange))
-        {
-            _deletes.Add(deleteRange.Range);
-        }
-    }
+        private TransactionPlan Plan => plan;
 
-    private bool Overlaps(ChangedKeys next, out ReadOnlyMemory<byte> key)
-    {
-        foreach (ReadOnlyMemory<byte> put in next._puts)
+        private Branch? Parent => parent;
+
+        private int Depth { get; } = (parent?.Depth ?? 0) + 1;
+
+        /// <summary>True if at most one of the two is carried out.</summary>
+        internal bool Excludes(Branch other)
         {
-            key = put;
-            if (_puts.Exists(other => other.Span.SequenceEqual(put.Span)) || _deletes.Exists(range => range.Contains(put.Span)))
+            for (Branch own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))
             {
-                return true;
+                if (ReferenceEquals(own.Plan, other.Plan))
+                {
+                    return true;
+                }
             }
-        }
 
-        int place = _puts.FindIndex(put => next._deletes.Exists(range => range.Contains(put.Span)));
-        key = place < 0 ? default : _puts[place];
-        return place >= 0;
+            return false;
+        }
     }
 }

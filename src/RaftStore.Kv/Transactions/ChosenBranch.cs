@@ -1,25 +1,62 @@
-using RaftStore.Kv.Index;
-using RaftStore.Kv.Versions;
+using System.Collections;
+using System.Runtime.CompilerServices;
+using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Transactions;
 
 /// <summary>The branch of a transaction that is carried out. All comparisons, including those of nested transactions, see the state before it.</summary>
-/// <param name="FailedCompare">The number of the first comparison that does not hold, counted from 0; -1 if all hold.</param>
-/// <param name="Seen">What that comparison saw; null if there is no such key.</param>
-/// <param name="Operations">The commands to carry out, each with the branch if it is a nested transaction.</param>
-internal sealed record ChosenBranch(int FailedCompare, KeyVersion? Seen, (ReadOnlyMemory<byte> Command, ChosenBranch? Nested)[] Operations)
+internal sealed class ChosenBranch(TransactionPlan plan)
 {
-    internal static ChosenBranch Of(TransactionPlan plan, TreeRoot root)
+    /// <summary>The number of the first comparison that does not hold, counted from 0; -1 if all hold.</summary>
+    internal int FailedCompare { get; private set; } = -1;
+
+    /// <summary>What that comparison saw; null if there is no such key.</summary>
+    internal KvItem? Seen { get; private set; }
+
+    /// <summary>What that item takes in a result, in bytes.</summary>
+    internal long SeenBytes { get; private set; }
+
+    /// <summary>The commands to carry out, each with the branch if it is a nested transaction.</summary>
+    internal (ReadOnlyMemory<byte> Command, ChosenBranch? Nested)[] Operations { get; private set; } = [];
+
+    /// <summary>Compares while it is enumerated. It pauses between batches of the keys of a range.</summary>
+    /// <param name="maxSeenBytes">Counts down what <see cref="Seen"/> holds here and in nested branches. Below 0, nothing more is copied, and the transaction
+    /// must be refused.</param>
+    internal IEnumerable Choose(VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)
     {
-        KeyVersion? seen = null;
-        int failed = Array.FindIndex(plan.Compares, compare => !compare.Holds(root, out seen));
-        PlannedOperation[] chosen = failed < 0 ? plan.Success : plan.Failure;
-        return new ChosenBranch(failed, seen,
-            Array.ConvertAll(chosen, operation => (operation.Command, operation.Nested is { } nested ? Of(nested, root) : null)));
+        for (int i = 0; i < plan.Compares.Length && FailedCompare < 0; i++)
+        {
+            KvCompare compare = plan.Compares[i];
+            (bool isEmpty, bool holds) = (true, true);
+            ItemVisitor check = (in KvItemSpan item) =>
+            {
+                (isEmpty, holds) = (false, compare.Holds(item));
+                SeenBytes = holds ? 0 : KvResult.ItemBytes + item.KeyAndValue.Length;
+                Seen = !holds && (maxSeenBytes.Value -= SeenBytes) >= 0 ? item.ToItem() : null;
+                return holds;
+            };
+
+            RangeScan scan = new(store, compare.Range ?? KeyRange.Only(compare.Key), asOf);
+            while (scan.VisitBatch(check, RangeScan.KeysPerStep) && !scan.IsOver)
+            {
+                yield return null;
+            }
+
+            FailedCompare = (isEmpty ? compare.Holds(default(KvItemSpan)) : holds) ? -1 : i;
+        }
+
+        Operations = Array.ConvertAll(FailedCompare < 0 ? plan.Success : plan.Failure,
+            operation => (operation.Command, operation.Nested is { } nested ? new ChosenBranch(nested) : null));
+        foreach (ChosenBranch nested in Operations.Select(operation => operation.Nested).OfType<ChosenBranch>())
+        {
+            foreach (object? pause in nested.Choose(store, asOf, maxSeenBytes))
+            {
+                yield return pause;
+            }
+        }
     }
 
     /// <summary>The result of the transaction, given those of its operations.</summary>
-    internal KvResult Result(long revision, IReadOnlyList<KvResult> parts) => new(
-        FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed, revision, 0, Math.Max(0, FailedCompare), Seen?.ToItem())
-    { Parts = parts };
+    internal KvResult Result(long revision, IReadOnlyList<KvResult> parts)
+        => new(FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed, revision, 0, Math.Max(0, FailedCompare), Seen) { Parts = parts };
 }

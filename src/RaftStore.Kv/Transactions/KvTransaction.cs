@@ -20,8 +20,8 @@ namespace RaftStore.Kv;
 /// <param name="failure">Carried out if one does not hold.</param>
 public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand
 {
-    /// <summary>Maximum number of comparisons and operations in all branches together, nested ones included. It is limited because the time to compare their
-    /// keys grows with its square.</summary>
+    /// <summary>Maximum number of comparisons and operations in all branches together, nested ones included. It bounds the time to check
+    /// them.</summary>
     public const int TotalMax = 512;
 
     /// <summary>The most comparisons, and the most operations in each branch. As in etcd, a nested transaction may have what its parent leaves.</summary>
@@ -39,7 +39,7 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <inheritdoc/>
     public int ValueBytes => Math.Max(success.ValueBytes, failure.ValueBytes);
 
-    /// <summary>True if no branch can change anything. Then the transaction can be answered by <see cref="KvView.Read(KvTransaction)"/>.</summary>
+    /// <summary>True if no branch can change anything. Then the transaction can be answered by <see cref="KvReader.Read(KvTransaction)"/>.</summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
     /// <summary>Returns what is wrong with it, or null: too many operations, or two that change the same key.</summary>

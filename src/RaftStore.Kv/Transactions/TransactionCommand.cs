@@ -1,5 +1,6 @@
 using System.Collections;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Transactions;
@@ -29,35 +30,32 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
+        entry.GoOnWith(CheckAndCarryOut(_plan, entry));
+        return entry.Result;
+    }
+
+    private static IEnumerator CheckAndCarryOut(TransactionPlan plan, AppliedEntry entry)
+    {
         KvState state = entry.State;
-        TransactionCost cost = new(state.Rules, state.Limits, new RevisionLimits(state.CompactedRevision, state.Revision), state.Leases, state.Account);
-        KvStatus status = cost.AddComparisons(_plan, state.Root);
+        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionLimits(state.CompactedRevision, state.Revision), state);
+        ChosenBranch chosen = new(plan);
+        foreach (object? pause in cost.Check(plan, chosen))
+        {
+            state.Steps++;
+            yield return pause;
+        }
+
+        KvStatus status = cost.Status;
         if (status != KvStatus.Done)
         {
-            return entry.Unchanged(status);
+            entry.Result = entry.Unchanged(status);
+            yield break;
         }
 
-        ChosenBranch chosen = ChosenBranch.Of(_plan, state.Root);
-        status = cost.Add(chosen, state.Root);
-        if (status == KvStatus.Done && cost.PutBytes > 0 && !state.HasRoomFor(cost.PutBytes))
-        {
-            status = KvStatus.QuotaReached;
-        }
-
-        if (status == KvStatus.Done && !state.Leases.Allow(state.Limits, state.Account, cost.MoreLeases))
-        {
-            status = KvStatus.TooManyLeases;
-        }
-
-        if (status != KvStatus.Done)
-        {
-            return entry.Unchanged(status);
-        }
-
-        entry.HasCheckedRoom = true;
+        (entry.HasCheckedRoom, entry.Inline) = (true, cost.Inline);
         state.SortEvents();
         entry.GoOnWith(CarryOut(chosen, entry));
-        return entry.Result;
+        yield return null;
     }
 
     private static IEnumerator CarryOut(ChosenBranch branch, AppliedEntry entry)

@@ -1,20 +1,31 @@
+using System.Collections;
+using System.Runtime.CompilerServices;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Index;
-using RaftStore.Kv.Tables;
-using RaftStore.Kv.Versions;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Transactions;
 
-/// <summary>What a transaction would write, delete and return. Everything is checked against the limits before anything changes.</summary>
-/// <param name="rules">The rules in force.</param>
+/// <summary>Chooses a transaction's branch, and adds up what it would write, delete and return. Everything is checked against the limits before anything
+/// changes.</summary>
+/// <param name="store">The keys.</param>
+/// <param name="asOf">The state before the transaction.</param>
 /// <param name="limits">The limits in force.</param>
 /// <param name="readable">The revisions that can be read.</param>
-/// <param name="leases">All leases; null for a transaction that only reads.</param>
-/// <param name="account">Who asks for it; 0 for nobody.</param>
-internal sealed class TransactionCost(RulesVersion rules, KvLimits limits, RevisionLimits readable, LeaseTable? leases = null, long account = 0)
+/// <param name="state">The state that it changes; null for a transaction that only reads, outside the log.</param>
+internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionLimits readable, KvState? state = null)
 {
-    /// <summary>The keys to put so far, each with the size of its item in a result.</summary>
+    /// <summary>One entry may write this much, or a sixteenth of the quota. What it replaces stays in memory until the entry is over.</summary>
+    private const long MaxPutBytes = 32 << 20;
+
+    /// <summary>A deferred read takes at most this much more in a result than in the command.</summary>
+    private const int DeferredBytes = 64;
+
+    /// <summary>Before rules version 3, the result holds all items, so their size must be known in advance.</summary>
+    private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
+
+    /// <summary>The keys to put so far, each with the size of its item in a result. Only if ranges are limited.</summary>
     private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
 
     /// <summary>The keys to delete so far.</summary>
@@ -26,41 +37,61 @@ internal sealed class TransactionCost(RulesVersion rules, KvLimits limits, Revis
     /// <summary>Keys of ranges to compare, to delete and to return. Operations on one key are few, because a transaction has few operations.</summary>
     private long _rangeKeys;
     private long _resultBytes;
+    private long _putBytes;
+    private long _growthBytes;
+    private int _moreLeases;
 
-    /// <summary>Bytes of the keys and values to write.</summary>
-    internal long PutBytes { get; private set; }
+    /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
+    internal KvStatus Status { get; private set; }
 
-    /// <summary>How many leases the puts add.</summary>
-    internal int MoreLeases { get; private set; }
+    /// <summary>After <see cref="Check"/>: how much of its ranges the result may hold.</summary>
+    internal InlineBudget Inline => _measuresRanges
+        ? InlineBudget.Unlimited : InlineBudget.Default with { Bytes = Math.Min(InlineBudget.Default.Bytes, KvCommand.ResultBytesMax - _resultBytes) };
 
-    /// <summary>Counts the keys that the comparisons look at.</summary>
-    /// <returns>Why the transaction must be refused, or <see cref="KvStatus.Done"/>.</returns>
-    internal KvStatus AddComparisons(TransactionPlan plan, TreeRoot root)
+    private bool CountsKeys => _measuresRanges || limits.RangeKeysMax != KvLimits.None;
+
+    /// <summary>Does the work while it is enumerated, with pauses.</summary>
+    /// <param name="chosen">A new branch of the plan.</param>
+    internal IEnumerable Check(TransactionPlan plan, ChosenBranch chosen)
     {
-        foreach (KvCompare compare in plan.Compares)
+        if (CountsKeys && (_rangeKeys = CountCompared(plan)) > limits.RangeKeysMax)
         {
-            _rangeKeys += compare.Range is { } range ? root.CountLive(range) : 0;
+            Status = KvStatus.RangeTooLarge;
+            yield break;
         }
 
-        foreach (PlannedOperation operation in plan.Success.Concat(plan.Failure))
+        foreach (object? pause in chosen.Choose(store, asOf, new StrongBox<long>(KvCommand.ResultBytesMax)))
         {
-            if (operation.Nested is { } nested)
-            {
-                AddComparisons(nested, root);
-            }
+            yield return pause;
         }
 
-        return _rangeKeys > limits.RangeKeysMax ? KvStatus.RangeTooLarge : KvStatus.Done;
+        Status = Add(chosen) is not KvStatus.Done and var refusal ? refusal : CheckWrites();
     }
 
-    /// <summary>Adds a branch.</summary>
-    /// <returns>Why the transaction must be refused, or <see cref="KvStatus.Done"/>.</returns>
-    internal KvStatus Add(ChosenBranch branch, TreeRoot root)
+    private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
+
+    private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
+        + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
+
+    private KvStatus CheckWrites()
     {
-        _resultBytes += BytesOf(branch.Seen);
+        if (state is null || _putBytes == 0)
+        {
+            return KvStatus.Done;
+        }
+
+        return !state.HasRoomFor(_putBytes, _growthBytes) ? KvStatus.QuotaReached
+            : !state.Leases.Allow(limits, state.Account, _moreLeases) ? KvStatus.TooManyLeases
+            : !_measuresRanges && _putBytes > Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16) ? KvStatus.RangeTooLarge
+            : KvStatus.Done;
+    }
+
+    private KvStatus Add(ChosenBranch branch)
+    {
+        _resultBytes += branch.SeenBytes;
         foreach ((ReadOnlyMemory<byte> command, ChosenBranch? nested) in branch.Operations)
         {
-            KvStatus status = nested is not null ? Add(nested, root) : Add(command.Span, root);
+            KvStatus status = nested is not null ? Add(nested) : Add(command.Span);
             if (status != KvStatus.Done)
             {
                 return status;
@@ -70,81 +101,85 @@ internal sealed class TransactionCost(RulesVersion rules, KvLimits limits, Revis
         return _rangeKeys > limits.RangeKeysMax || _resultBytes > KvCommand.ResultBytesMax ? KvStatus.RangeTooLarge : KvStatus.Done;
     }
 
-    /// <summary>Several puts may share a lease, which must have room for all their keys.</summary>
-    private KvStatus AddLease(in PutCommand put, VersionedKey was)
-    {
-        KvStatus status = put.Check(leases!, was);
-        MoreLeases += put.Lease.More(leases!, account, was);
-        if (status != KvStatus.Done || !put.Lease.IsMove(was))
-        {
-            return status;
-        }
-
-        long id = put.Lease.Number;
-        _leased.Add(id);
-        return leases!.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.KeysMax ? KvStatus.LeaseFull : KvStatus.Done;
-    }
-
-    private static long BytesOf(KeyVersion? version) => version is null ? 0 : KvResult.ItemBytes + version.StoredBytes;
-
-    private KvStatus Add(ReadOnlySpan<byte> command, TreeRoot root)
+    private KvStatus Add(ReadOnlySpan<byte> command)
     {
         if (CommandLayout.TryRead(command, out PutCommand put))
         {
-            VersionedKey was = root.Find(put.Key);
-            PutBytes += put.StoredBytes(was);
-            _puts.Add((put.Key.ToArray(), KvResult.ItemBytes + put.Key.Length + put.ValueFor(was).Length));
-            _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;
-            return put.Key.Length > limits.KeyBytesMax || put.Value.Length > limits.ValueBytesMax ? KvStatus.TooLarge : AddLease(put, was);
+            return AddPut(put, state!);
         }
 
         if (CommandLayout.TryRead(command, out DeleteCommand delete))
         {
             _deletes.Add(KeyRange.Only(delete.Key.ToArray()));
-            _resultBytes += delete.WantsPrevious ? BytesOf(root.Find(delete.Key).Live) : 0;
+            _resultBytes += delete.WantsPrevious ? BytesOf(store.Find(delete.Key).Live) : 0;
+            return KvStatus.Done;
         }
-        else if (CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange))
+
+        _resultBytes += _measuresRanges ? 0 : command.Length + DeferredBytes;
+        if (CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange))
         {
             _deletes.Add(deleteRange.Range);
-            _rangeKeys += root.CountLive(deleteRange.Range);
-            _resultBytes += deleteRange.WantsPrevious ? root.CountResultBytes(deleteRange.Range, KvCommand.RangeKeysMax, KvCommand.ResultBytesMax) : 0;
-        }
-        else if (CommandLayout.TryRead(command, out ReadRangeCommand read))
-        {
-            return AddRead(read.Query, root);
+            _rangeKeys += CountsKeys ? store.Count(deleteRange.Range, asOf) : 0;
+            _resultBytes += _measuresRanges && deleteRange.WantsPrevious ? Measure(new RangeQuery(deleteRange.Range) { Limit = KvCommand.RangeKeysMax }) : 0;
         }
 
-        return KvStatus.Done;
+        return CommandLayout.TryRead(command, out ReadRangeCommand read) ? AddRead(read.Query) : KvStatus.Done;
     }
 
-    private KvStatus AddRead(in RangeQuery query, TreeRoot root)
+    private KvStatus AddPut(in PutCommand put, KvState changed)
+    {
+        VersionedKey was = store.Find(put.Key);
+        _putBytes += put.StoredBytes(was);
+        _growthBytes += put.GrowthBytes(was);
+        _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;
+        _moreLeases += put.Lease.More(changed.Leases, changed.Account, was);
+        if (CountsKeys)
+        {
+            _puts.Add((put.Key.ToArray(), KvResult.ItemBytes + put.Key.Length + put.ValueFor(was).Length));
+        }
+
+        KvStatus status = put.Key.Length > limits.KeyBytesMax || put.Value.Length > limits.ValueBytesMax ? KvStatus.TooLarge : put.Check(changed, was);
+        if (status != KvStatus.Done || !_measuresRanges || !put.Lease.IsMove(was))
+        {
+            return status;
+        }
+
+        // Several puts may share a lease, which must have room for all their keys.
+        long id = put.Lease.Number;
+        _leased.Add(id);
+        return changed.Leases.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.KeysMax ? KvStatus.LeaseFull : KvStatus.Done;
+    }
+
+    private KvStatus AddRead(in RangeQuery query)
     {
         if (query.Revision != 0 && !readable.Allow(query.Revision))
         {
             return query.Revision > readable.Max ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted;
         }
 
-        // A read of the latest revision also sees what the transaction itself has put.
-        KeyRange range = query.Range;
-        List<(byte[] Key, long ResultBytes)> seen = query.Revision == 0 && !query.CountOnly ? _puts.FindAll(put => range.Contains(put.Key)) : [];
-        _resultBytes += seen.Sum(put => put.ResultBytes);
-        long limit = query.CountOnly ? 0 : query.Limit == 0 ? long.MaxValue : query.Limit;
-
-        // A read that is not simple looks at every key of its range.
-        _rangeKeys += query.IsSimple
-            ? Math.Min(limit, root.CountLive(range) + seen.Count)
-            : seen.Count + root.VersionsIn(range, query.Revision == 0 ? long.MaxValue : query.Revision).Take(limits.RangeKeysMax + 1).Count();
-        if (_rangeKeys > limits.RangeKeysMax)
+        if (!CountsKeys)
         {
-            // The end of the branch refuses it.
             return KvStatus.Done;
         }
 
-        // Other keys move up into the limit in place of those that the transaction has changed. Rules version 1 overlooks that.
-        KeyUnion? changed = rules >= RulesVersion.V2 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
-        _resultBytes += rules < RulesVersion.V2 && query.IsSimple
-            ? root.CountResultBytes(range, limit, KvCommand.ResultBytesMax)
-            : root.Answer(query, except: changed).Items.Sum(item => (long)KvResult.ItemBytes + item.Key.Length + item.Value.Length);
+        // A read of the latest revision also sees what the transaction itself has put. One that is not simple looks at every key of its range.
+        KeyRange range = query.Range;
+        List<(byte[] Key, long ResultBytes)> seen = query.Revision == 0 && !query.CountOnly ? _puts.FindAll(put => range.Contains(put.Key)) : [];
+        long limit = query.CountOnly ? 0 : query.Limit == 0 ? long.MaxValue : query.Limit;
+        long count = seen.Count + store.Count(range, query.Revision == 0 || !_measuresRanges ? asOf : ChangeId.EndOf(query.Revision));
+        _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
+        if (_measuresRanges)
+        {
+            // Other keys move up into the limit in place of those that the transaction has changed. Rules version 1 overlooks that, and counts unwanted values.
+            bool isV1 = state!.Rules < RulesVersion.V2;
+            KeyUnion? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
+            _resultBytes += seen.Sum(put => put.ResultBytes)
+                + (_rangeKeys > limits.RangeKeysMax ? 0 : Measure(isV1 && query.IsSimple ? query with { KeysOnly = false } : query, changed));
+        }
+
         return KvStatus.Done;
     }
+
+    private long Measure(in RangeQuery query, KeyUnion? except = null)
+        => new RangeCursor(store, query, asOf) { Except = except }.MeasureResult(KvCommand.ResultBytesMax);
 }

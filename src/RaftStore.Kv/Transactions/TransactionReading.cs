@@ -1,38 +1,38 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Transactions;
 
-/// <summary>Answers a transaction that only reads, without an entry in the log.</summary>
+/// <summary>Carries out a transaction that only reads, without an entry in the log.</summary>
 internal static class TransactionReading
 {
     /// <summary>Reads at the view's revision.</summary>
-    internal static KvResult Read(TransactionPlan plan, KvView view)
+    internal static KvResult Read(TransactionPlan plan, VersionStore store, KvView view)
     {
-        TransactionCost cost = new(view.Rules, view.Limits, new RevisionLimits(view.CompactedRevision, view.Revision));
-        KvStatus status = cost.AddComparisons(plan, view.Root);
-        if (status != KvStatus.Done)
+        ChangeId asOf = ChangeId.EndOf(view.Revision);
+        TransactionCost cost = new(store, asOf, view.Limits, new RevisionLimits(view.CompactedRevision, view.Revision));
+        ChosenBranch chosen = new(plan);
+        foreach (object? _ in cost.Check(plan, chosen))
         {
-            return Refused(status, view);
         }
 
-        ChosenBranch chosen = ChosenBranch.Of(plan, view.Root);
-        status = cost.Add(chosen, view.Root);
-        return status == KvStatus.Done ? Read(chosen, view) : Refused(status, view);
-    }
-
-    private static KvResult Refused(KvStatus status, KvView view) => new(status, view.Revision, 0, 0, null);
-
-    private static KvResult Read(ChosenBranch branch, KvView view)
-        => branch.Result(view.Revision, Array.ConvertAll(branch.Operations, operation => Read(operation.Command, operation.Nested, view)));
-
-    private static KvResult Read(ReadOnlyMemory<byte> command, ChosenBranch? nested, KvView view)
-    {
-        if (nested is not null)
+        if (cost.Status != KvStatus.Done)
         {
-            return Read(nested, view);
+            return new KvResult(cost.Status, view.Revision, 0, 0, null);
         }
 
-        KvInvariant.Check(CommandLayout.TryRead(command.Span, out ReadRangeCommand read), "a transaction that only reads has another operation");
-        return read.ReadFrom(view.Root, view.Revision);
+        InlineBudget budget = cost.Inline;
+        return Read(chosen);
+
+        KvResult Read(ChosenBranch branch) => branch.Result(view.Revision, Array.ConvertAll(branch.Operations, operation =>
+        {
+            if (operation.Nested is { } nested)
+            {
+                return Read(nested);
+            }
+
+            KvInvariant.Check(CommandLayout.TryRead(operation.Command.Span, out ReadRangeCommand read), "a transaction that only reads has another operation");
+            return budget.Read(store, read.Query, asOf, last: asOf);
+        }));
     }
 }

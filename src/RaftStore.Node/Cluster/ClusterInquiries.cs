@@ -44,6 +44,7 @@ internal sealed class ClusterInquiries(PumpContext context, MemberCalls calls) :
         => context.Outbox.Send(new ClusterStatusAnswer(context.Self, question.From, context.Core.Term, question.Id, context.IsLeader ? OwnView() : null)
         {
             MaxRulesVersion = context.Options.MaxRulesVersion,
+            MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
         });
 
     private ClusterView OwnView()

@@ -12,4 +12,7 @@ internal sealed record ClusterStatusAnswer(NodeId From, NodeId To, long Term, ul
 {
     /// <summary>The newest rules that the sender supports, whether it leads or not; 0 from a build that knows no versions.</summary>
     public RulesVersion MaxRulesVersion { get; init; }
+
+    /// <summary>The sender's <see cref="NodeOptions.MemoryQuotaBytes"/>; 0 if it has none.</summary>
+    public long MemoryQuotaBytes { get; init; }
 }

@@ -182,6 +182,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
         ClusterStatusAnswer response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
         {
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
+            MemoryQuotaBytes = record.MemoryQuotaBytes,
         };
         if (!record.IsLeader)
         {

@@ -148,6 +148,7 @@ internal static class MessageEncoder
     {
         RequestId = answer.Id,
         MaxRulesVersion = (int)answer.MaxRulesVersion,
+        MemoryQuotaBytes = answer.MemoryQuotaBytes,
         IsLeader = answer.View is not null,
         CommitIndex = answer.View?.CommitIndex ?? 0,
         Members = [.. (answer.View?.Members ?? []).Select(WireRecords.ToRecord)],

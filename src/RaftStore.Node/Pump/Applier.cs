@@ -18,6 +18,9 @@ internal sealed class Applier
     /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
+    /// <summary>A pass reclaims memory for twice as long as it has applied, so that it keeps up, and at least for this many microseconds.</summary>
+    private const int MinReclaimUs = 100;
+
     private readonly PumpContext _context;
     private readonly RaftNode _core;
     private readonly ProposedWrites _writes;
@@ -30,6 +33,10 @@ internal sealed class Applier
     private EntryBatch? _batch;
     private EntryBatch.Enumerator _entries;
     private bool _isInEntry;
+
+    // Time spent applying since memory was last reclaimed, in microseconds.
+    private long _appliedUs;
+    private long _nextReaderCheckMs;
 
     // True until the pass knows that a snapshot has become visible.
     private bool _isReplaced;
@@ -67,8 +74,16 @@ internal sealed class Applier
     /// <summary>The last entry that is certain to become visible. A snapshot that replaces this state must reach at least as far.</summary>
     public long BegunIndex => _batch?.LastIndex ?? _done.Index;
 
-    /// <summary>True if there is something to apply.</summary>
-    public bool HasWork => _store is not null && (_batch is not null || _core.NextToApply(_done.Index) is not null);
+    /// <summary>True if there is something to apply, or memory to reclaim.</summary>
+    public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(0, IsMemoryShort) == true);
+
+    /// <summary>True if the store nearly takes all the memory that it may.</summary>
+    public bool IsMemoryShort => _store?.MemoryBytes > _context.Options.MaxStoreBytes / 16 * 15;
+
+    private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
+
+    /// <summary>Writes wait while dropped versions fill the memory. Only the node's own snapshot can keep those for long.</summary>
+    private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
     /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Readers see a batch as a whole, before any of its writers gets an answer.</summary>
     /// <returns>True if readers see more than after the last call: entries, or a snapshot.</returns>
@@ -76,13 +91,16 @@ internal sealed class Applier
     {
         bool isReplaced = _isReplaced;
         _isReplaced = false;
-        if (!HasWork)
+        CheckReaders();
+        if (!CanApply)
         {
+            Reclaim();
             return isReplaced;
         }
 
         EntryId before = Last;
-        long endUs = _microseconds() + SliceUs;
+        long startUs = _microseconds();
+        long endUs = startUs + SliceUs;
 
         // Show a batch that took more than one pass as soon as it is finished, because the next one may take several too.
         bool isOverdue = _batch is not null;
@@ -94,24 +112,29 @@ internal sealed class Applier
             _tallies.AppliedBatches++;
             _tallies.AppliedEntries += batch.Count;
             isTimeOver = _microseconds() >= endUs;
-            if (isOverdue || isTimeOver || !HasWork)
+            if (isOverdue || isTimeOver || !CanApply || IsMemoryShort)
             {
                 isOverdue = false;
                 Publish();
+                _appliedUs += _microseconds() - startUs;
+                Reclaim();
+                startUs = _microseconds();
             }
         }
 
+        _appliedUs += _microseconds() - startUs;
         return isReplaced || Last != before;
     }
 
     /// <summary>Drops the state, to free memory for the snapshot that replaces it. Until that is loaded, nothing is applied.</summary>
     /// <param name="snapshotIndex">The last entry of that snapshot.</param>
-    public void DropState(long snapshotIndex)
+    /// <returns>The dropped state, for another thread to dispose of; null if there was none.</returns>
+    public KvStore? DropState(long snapshotIndex)
     {
+        KvStore? dropped = _store;
         _batch = null;
         _isInEntry = false;
         _store = null;
-        _context.Changes.Clear();
 
         // An earlier snapshot may be dropped again before any pass has shown it.
         _isReplaced = false;
@@ -120,6 +143,7 @@ internal sealed class Applier
         _ = _dropped.CancelAsync();
         _dropped = new CancellationTokenSource();
         _writes.SnapshotInstalled(snapshotIndex);
+        return dropped;
     }
 
     /// <summary>Installs the state of a snapshot. It must reach further than the dropped one, or as far if that was wrong.</summary>
@@ -137,14 +161,36 @@ internal sealed class Applier
 
     private void Use(KvStore store)
     {
-        store.Observe(_context.Changes.Add);
         _context.Rules = store.Current.Rules;
         _store = store;
     }
 
+    private void CheckReaders()
+    {
+        if (_context.NowMs >= _nextReaderCheckMs && _store is { } store)
+        {
+            _nextReaderCheckMs = _context.NowMs + KvStore.ReaderCheckIntervalMs;
+            store.CheckReaders(store.MemoryBytes > _context.Options.MaxStoreBytes);
+        }
+    }
+
+    /// <summary>Frees the memory of dropped versions. Only between two batches.</summary>
+    private void Reclaim()
+    {
+        if (_store?.Reclaim(VersionsAtOnce / 4, IsMemoryShort) == true)
+        {
+            long endUs = _microseconds() + (MustReclaim ? SliceUs : Math.Clamp(2 * _appliedUs, MinReclaimUs, SliceUs));
+            while (_store.Reclaim(VersionsAtOnce / 4, IsMemoryShort) && _microseconds() < endUs)
+            {
+            }
+        }
+
+        _appliedUs = 0;
+    }
+
     private EntryBatch? Next()
     {
-        if (_batch is null && _core.NextToApply(_done.Index) is { } next)
+        if (_batch is null && CanApply && _core.NextToApply(_done.Index) is { } next)
         {
             _batch = next;
             _entries = next.GetEnumerator();

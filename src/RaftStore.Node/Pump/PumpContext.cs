@@ -25,8 +25,6 @@ internal sealed class PumpContext
 
     public required Tallies Tallies { get; init; }
 
-    public required ChangeFeed Changes { get; init; }
-
     /// <summary>The progress of every snapshot that this leader is sending.</summary>
     public Dictionary<NodeId, SnapshotTransfer> SnapshotTransfers { get; } = [];
 

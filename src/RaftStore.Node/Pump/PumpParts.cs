@@ -60,6 +60,7 @@ internal sealed class PumpParts
             new HistoryUpkeep(context, MakeJob(), Applier),
             new LeaseUpkeep(context, MakeJob(), Applier),
             new RulesUpgrader(context, _calls, MakeJob()),
+            new QuotaUpdater(context, _calls, MakeJob(), Applier),
             comparison,
             _reads,
             repair,

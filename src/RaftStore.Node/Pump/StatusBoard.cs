@@ -76,6 +76,7 @@ internal sealed class StatusBoard
             FreshAsOfMs = FreshAsOfMs(),
             SyncLatency = _log.SyncTimes.Summarise(_context.NowMs),
             UnappliedBytes = core.UnappliedBytes,
+            LogMemoryBytes = core.LogMemoryBytes,
             StepDownReason = core.StepDownReason,
             HasLogSpace = _log.HasSpace,
             DiskShortage = _log.Shortage,

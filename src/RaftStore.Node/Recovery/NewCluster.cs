@@ -67,14 +67,15 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
         }
 
         store.Fork(Index, Revision);
-        KvView view = store.Current;
+        using KvReader reader = store.Current.OpenReader(ReaderKind.Node);
+        KvView view = reader.View;
         Configuration members = FoundingList.Create([(Name, PeerAddress)]);
         Invariant.Check(members.IsVoter(OnlyMember), $"the only member of a new cluster got an id other than {OnlyMember}");
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, Cluster);
         SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, Math.Max(1, term)), view.ClusterTimeMs, members, LengthBytes: 0);
         using (SnapshotFileWriter writer = snapshots.Create(metadata))
         {
-            view.WriteSnapshot(writer);
+            reader.WriteSnapshot(writer);
             writer.Commit();
         }
 

@@ -18,15 +18,16 @@ public static class NodeRecovery
     /// <param name="nowMs">Monotonic milliseconds, on the clock that <see cref="Replica.RunOnce"/> will get.</param>
     /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the pump.</param>
     /// <param name="report">Called now and then with the progress; may be null.</param>
+    /// <param name="logCacheBytes">How much of the applied log to keep in memory for followers.</param>
     /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replay does not give the state that was recorded. The
     /// message names the file.</exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static RecoveredNode Recover(
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,
-            Action<RecoveryProgress>? report = null)
+            Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.CatchUpBytesDefault)
     {
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
-        StateReplay replay = new(snapshots, identity.Founders, RaftOptions.CatchUpBytesDefault, report)
+        StateReplay replay = new(snapshots, identity.Founders, logCacheBytes, report)
         {
             Checkpoint = ReadCheckpoint(files, directory, identity),
         };
@@ -46,8 +47,6 @@ public static class NodeRecovery
             log.Dispose();
             throw;
         }
-
-        replay.Store.Publish();
 
         // The previous process may have ended while it sent an older one.
         snapshots.DeleteOlder();

@@ -29,7 +29,7 @@ internal sealed class StateReplay
         Intake = new LogIntake(Apply, (number, count) => report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count)));
     }
 
-    /// <summary>The state. Readers see applied entries after the next <see cref="KvStore.Publish"/>.</summary>
+    /// <summary>The state.</summary>
     public KvStore Store { get; }
 
     /// <summary>Receives the log's committed batches.</summary>
@@ -95,10 +95,11 @@ internal sealed class StateReplay
             }
         }
 
+        // Only what a published state has dropped is reclaimed.
+        Store.Publish();
         Applied = batch.Last;
         if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index)
         {
-            Store.Publish();
             Mismatch = Store.Current.HashValue == Checkpoint.StateHash
                 ? null
                 : $"replaying the log up to entry {Applied.Index} gives the state hash {Store.Current.Hash}, but its writer had {Checkpoint.StateHash:x32}";

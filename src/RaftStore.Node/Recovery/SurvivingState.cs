@@ -73,14 +73,12 @@ public sealed record SurvivingState
             Stop = (beforeIndex, Skip),
         };
         RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, new WalOptions(), replay.Snapshot, replay.Intake);
-        replay.Store.Publish();
         long committedRevision = replay.Store.Current.Revision;
         foreach (EntryBatch batch in log.Batches)
         {
             replay.Apply(batch);
         }
 
-        replay.Store.Publish();
         return new SurvivingState
         {
             Identity = identity,

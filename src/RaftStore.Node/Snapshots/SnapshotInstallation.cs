@@ -89,8 +89,7 @@ internal sealed class SnapshotInstallation(
     {
         context.Loading = new SnapshotLoad(snapshot.LastIncluded, LoadedBytes: 0, snapshot.LengthBytes);
         context.StateChanged();
-        applier.DropState(snapshot.LastIncluded.Index);
-        worker.Enqueue(new LoadOrder(snapshot));
+        worker.Enqueue(new LoadOrder(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
     }
 
     private void Answer(NodeId sender, EntryId lastIncluded, long nextOffset, bool isChecking = false)

@@ -24,6 +24,8 @@ internal sealed class SnapshotLoading(SnapshotStore store, int pieceBytes, Input
     /// <summary>Starts loading.</summary>
     public void Begin(LoadOrder order)
     {
+        order.Dropped?.Dispose();
+        order = order with { Dropped = null };
         Reclaim?.Invoke();
         SnapshotFile? latest = store.Latest;
         Invariant.Check(latest?.Metadata.LastIncluded == order.Metadata.LastIncluded,

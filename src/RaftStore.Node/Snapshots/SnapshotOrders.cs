@@ -5,10 +5,10 @@ using RaftStore.Storage;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Write this state to a snapshot file.</summary>
-/// <param name="View">The state, captured in constant time.</param>
+/// <param name="Reader">The state, captured in constant time. The saver disposes of it.</param>
 /// <param name="Metadata">Describes the state; the length is not known yet.</param>
 /// <param name="Room">What it takes from the disk, and what it frees.</param>
-internal sealed record SaveOrder(KvView View, SnapshotMetadata Metadata, SnapshotRoom Room);
+internal sealed record SaveOrder(KvReader Reader, SnapshotMetadata Metadata, SnapshotRoom Room);
 
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Peer">The follower.</param>
@@ -72,8 +72,9 @@ internal sealed record SnapshotNeedsRoom(long NeededBytes);
 /// <see cref="PassOverOrder"/> before it gets the next one.</summary>
 internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
-/// <summary>Load the state from the newest snapshot. The old state is gone.</summary>
-internal sealed record LoadOrder(SnapshotMetadata Metadata);
+/// <summary>Load the state from the newest snapshot.</summary>
+/// <param name="Dropped">The old state, to free first; null if there is none.</param>
+internal sealed record LoadOrder(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
 /// <summary>Do not load the last received snapshot, because this node has committed as much by itself.</summary>
 internal sealed record PassOverOrder;

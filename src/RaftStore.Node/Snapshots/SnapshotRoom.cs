@@ -18,6 +18,13 @@ internal sealed class SnapshotRoom(long stateBytes, long givenBackBytes)
         set => Volatile.Write(ref _writtenBytes, value);
     }
 
+    /// <summary>True to write without a rate limit, because the snapshot keeps dropped versions in memory that is short. Set by the pump.</summary>
+    public bool IsUrgent
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>How many bytes must be free now, if the next snapshot will take this many.</summary>
     /// <param name="nextBytes">The length that a snapshot of the present state would have.</param>
     /// <param name="slackBytesMax">Maximum bytes to keep free in addition.</param>

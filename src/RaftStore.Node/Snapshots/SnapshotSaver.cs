@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Storage;
 
 namespace RaftStore.Node.Snapshots;
@@ -14,8 +15,12 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
     {
         try
         {
+            using KvReader reader = order.Reader;
             using SnapshotFileWriter writer = store.Create(order.Metadata);
-            order.View.WriteSnapshot(writer, new Pacer(rate, WaitUntil, order.Room, nowMs).Progress);
+            reader.WriteSnapshot(writer, new Pacer(rate, WaitUntil, order.Room, nowMs).Progress);
+
+            // Memory need not wait for the sync.
+            reader.Dispose();
             return writer.Commit();
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
@@ -35,7 +40,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
 
         public void Progress(long bytes)
         {
-            rate.Spend(bytes - _spent, _nowMs);
+            rate.Spend(room.IsUrgent ? 0 : bytes - _spent, _nowMs);
             _spent = bytes;
             room.WrittenBytes = bytes;
             long waitMs = rate.WaitMs(_nowMs);

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Node.Pump;
 using RaftStore.Raft;
 using RaftStore.Storage;
@@ -29,6 +30,7 @@ internal sealed class SnapshotScheduler : PumpPart
     private readonly Configuration _told;
     private SaveOrder? _saving;
     private long _triedBytes = long.MaxValue;
+    private long _savedSteps;
     private long _nextLookMs;
     private (long Bytes, long UntilMs) _awaited;
     private long _latestBytes;
@@ -57,11 +59,14 @@ internal sealed class SnapshotScheduler : PumpPart
     /// <summary>The last entry in the newest durable snapshot; 0 if there is none.</summary>
     public long LatestIndex { get; private set; }
 
-    /// <summary>True if a snapshot is due: the log has grown long enough (it stays within twice the snapshot's length), the newest snapshot is of no
-    /// use, or the disk is full or soon will be. In the last case, a new snapshot after deletions frees the log and the old snapshot.</summary>
+    /// <summary>True if a snapshot is due: the log has grown long enough (it stays within twice the snapshot's length) or is slow to replay,
+    /// the newest snapshot is of no use, or the disk is full or soon will be. Then a new snapshot after deletions frees the log and the old
+    /// one.</summary>
     public bool IsDue => (_isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk
-            || _log.LengthBytes > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes))
+            || _log.LengthBytes > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes) || IsSlowToReplay)
         && _saving is null && _applier.Last.Index > LatestIndex && (_context.NowMs >= _notBeforeMs || HasShrunk);
+
+    private bool IsSlowToReplay => _applier.Store is { } store && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2);
 
     /// <summary>True if the newest snapshot is more than twice as long as a new one would be. The new one also fits on smaller disks.</summary>
     private bool IsMuchSmallerNow => _applier.Store is { } store && store.SnapshotBytes < _latestBytes / 2 && _applier.Last.Index > LatestIndex && KnowsMembers
@@ -76,7 +81,7 @@ internal sealed class SnapshotScheduler : PumpPart
 
     public override void Listen(InputRoutes inputs)
     {
-        inputs.Add<StateCapture>(capture => _context.Answer(capture.Answer, Capture()));
+        inputs.Add<StateCapture>(capture => _context.Answer(capture.Answer, Capture(ReaderKind.Backup)));
         inputs.Add<SnapshotSaved>(Take);
         inputs.Add<SnapshotNotSaved>(Take);
         inputs.Add<SnapshotNeedsRoom>(needs => _awaited = (needs.NeededBytes, _context.NowMs + AwaitedMs));
@@ -87,6 +92,10 @@ internal sealed class SnapshotScheduler : PumpPart
     public override void Tick()
     {
         _retention.ReleaseWhenDue(LatestIndex);
+        _saving?.Room.IsUrgent = _applier.IsMemoryShort && _applier.Store!.HasGarbage;
+
+        // The next store counts its steps from 0.
+        _savedSteps = _applier.Store is null ? 0 : _savedSteps;
         if (_context.NowMs >= _nextLookMs && _applier.Store is { } store)
         {
             _nextLookMs = _context.NowMs + LookMs;
@@ -192,13 +201,13 @@ internal sealed class SnapshotScheduler : PumpPart
     }
 
     /// <summary>The current state with its metadata; null if it must not be used.</summary>
-    private CapturedState? Capture() => _context.StateRefusal == RefusalReason.None && _applier.Store is { } store
-        ? new(store.Current, new SnapshotMetadata(_applier.Last, _applier.ClusterTimeMs, _context.Core.AppliedConfiguration, LengthBytes: 0), _applier.Dropped)
+    private CapturedState? Capture(ReaderKind kind) => _context.StateRefusal == RefusalReason.None && _applier.Store?.OpenReader(kind) is { } reader
+        ? new(reader, new SnapshotMetadata(_applier.Last, _applier.ClusterTimeMs, _context.Core.AppliedConfiguration, LengthBytes: 0), _applier.Dropped)
         : null;
 
     private void Save()
     {
-        if (Capture() is not { } captured)
+        if (Capture(ReaderKind.Node) is not { } captured)
         {
             return;
         }
@@ -209,7 +218,8 @@ internal sealed class SnapshotScheduler : PumpPart
         }
 
         _triedBytes = _applier.Store!.SnapshotBytes;
-        _saving = new SaveOrder(captured.View, captured.Metadata, RoomFor(_triedBytes));
+        _savedSteps = _applier.Store.Steps;
+        _saving = new SaveOrder(captured.Reader, captured.Metadata, RoomFor(_triedBytes));
         _worker.Enqueue(_saving);
     }
 

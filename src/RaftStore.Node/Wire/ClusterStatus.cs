@@ -39,6 +39,10 @@ public sealed record ClusterStatusResponse
     /// <summary>The newest <see cref="Kv.RulesVersion"/> that the sender supports; 0 from a build that knows no versions.</summary>
     [ProtoMember(5)]
     public int MaxRulesVersion { get; init; }
+
+    /// <summary>The largest quota that the sender has memory for, in bytes; 0 if it does not say.</summary>
+    [ProtoMember(6)]
+    public long MemoryQuotaBytes { get; init; }
 }
 
 /// <summary>A member's state as the leader knows it; -1 means unknown.</summary>

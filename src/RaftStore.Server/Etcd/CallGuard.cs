@@ -20,7 +20,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     public CancellationToken Stopping => _stopping.Token;
 
     /// <summary>The memory that all calls share.</summary>
-    public CallMemory Memory { get; } = CallMemory.OfProcess();
+    public CallMemory Memory { get; } = new(host.Budget);
 
     /// <summary>From now on streams end: the process is about to.</summary>
     public void BeginStopping() => _stopping.Cancel();

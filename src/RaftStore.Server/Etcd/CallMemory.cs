@@ -1,30 +1,28 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
+using RaftStore.Server.Http;
+using RaftStore.Server.Limits;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Etcd;
 
-/// <summary>Limits the memory of calls whose clients are slow: long requests that have not arrived yet, and long answers that nobody has read yet. What does
-/// not fit is refused.</summary>
-internal sealed class CallMemory(long bytesMax)
+/// <summary>Charges the <see cref="MemoryBudget"/> for calls whose clients may be slow: long requests that have not arrived yet, and long responses that
+/// nobody has read yet.</summary>
+internal sealed class CallMemory(MemoryBudget budget)
 {
     /// <summary>Less than this is not counted. The number of calls limits it.</summary>
-    private const int FreeBytes = 4 << 10;
+    public const int FreeBytes = 4 << 10;
 
-    /// <summary>A response is encoded into one array, which holds less than 2 GiB. The rest is for the encoding.</summary>
-    private const long MaxResponseBytes = 3L << 29;
+    /// <summary>gRPC's clients take less than 2 GiB in one message.</summary>
+    private const long MaxResponseBytes = int.MaxValue - (32 << 20);
 
-    private static readonly TimeSpan WatchPause = TimeSpan.FromMilliseconds(50);
+    /// <summary>A response in base64 is a third longer, and is in a buffer that has room for more.</summary>
+    private const int JsonCopies = 4;
 
     private static readonly TimeSpan PublicPatience = TimeSpan.FromSeconds(10);
 
     private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
-
-    private long _taken;
-
-    /// <summary>For this process: an eighth of its memory.</summary>
-    public static CallMemory OfProcess() => new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8);
 
     /// <summary>Checks the length of a request that anybody may send.</summary>
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
@@ -39,44 +37,42 @@ internal sealed class CallMemory(long bytesMax)
             server.MaxRequestBodySize = null;
         }
 
-        ArrivingRequest request = new(this, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicPatience) : null);
+        ArrivingRequest request = new(budget.Requests, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicPatience) : null);
         context.Features.Set<IRequestBodyPipeFeature>(request);
         context.Response.RegisterForDispose(request);
     }
 
-    /// <summary>Counts an answer until the client has it.</summary>
-    /// <param name="context">The request.</param>
-    /// <param name="answer">The answer, which is not encoded yet.</param>
-    /// <param name="copies">How often its keys and values are in memory until it is sent.</param>
+    /// <summary>Holds the memory for a response until the request ends.</summary>
+    /// <param name="response">The response, which is not encoded yet.</param>
+    /// <param name="isJson">True to read its <see cref="DeferredItems"/> into memory.</param>
+    /// <returns>True if it is long.</returns>
     /// <exception cref="Grpc.Core.RpcException">There is no memory for it now.</exception>
-    public T Count<T>(HttpContext context, T answer, int copies = 1)
+    public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
     {
-        long bytes = copies * SizeOf(answer);
-        if (bytes > FreeBytes)
+        long heldBytes = SizeOf(response);
+        DeferredItems[] deferred = response is PutResponse ? [] : [.. DeferredItems.In(response)];
+        if (heldBytes <= FreeBytes && deferred.Length == 0)
         {
-            bool isTooLarge = bytes > Math.Min(2 * bytesMax, MaxResponseBytes);
-            if (isTooLarge || !TryTake(bytes))
-            {
-                throw HasWritten(answer) ? EtcdErrors.ResponseDropped() : isTooLarge ? EtcdErrors.ResponseTooLarge() : EtcdErrors.TooManyRequests();
-            }
-
-            context.Response.RegisterForDispose(new Share(this, bytes));
+            return false;
         }
 
-        return answer;
-    }
-
-    /// <summary>Waits until there is memory for changes of a watch. Give it back when the client has them.</summary>
-    public async Task<IDisposable?> CountAsync(List<Event> changes, CancellationToken cancellationToken)
-    {
-        long bytes = changes.Sum(change => (long)change.Kv!.Value.Length + (change.PrevKv?.Value.Length ?? 0));
-        while (bytes > FreeBytes && !TryTake(bytes))
+        long bytes = isJson ? JsonCopies * (heldBytes + deferred.Sum(items => items.FilledBytes))
+            : (3 * heldBytes) + deferred.Select(items => Math.Min(2 * items.EncodedBytes, (2L * items.LongestBytes) + (4 * ResponseMemory.ChunkBytes)))
+                .Append(0).Max();
+        Problem? refused = (isJson ? bytes : deferred.Sum(items => items.EncodedBytes)) > MaxResponseBytes ? new Problem(ProblemType.RangeTooLarge, "")
+            : heldBytes > ResponseMemory.ChunkBytes ? budget.Responses.Hold(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
+        if (refused is not null)
         {
-            await Task.Delay(WatchPause, cancellationToken);
+            throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);
         }
 
-        return bytes > FreeBytes ? new Share(this, bytes) : null;
+        Array.ForEach(isJson ? deferred : [], items => items.Fill());
+        return true;
     }
+
+    /// <summary>Waits until there is memory to send a message of a watch. Give it back when the client has the message.</summary>
+    public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
+        ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
     /// <summary>A plain refusal would tell the client that nothing has happened.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
@@ -90,7 +86,7 @@ internal sealed class CallMemory(long bytesMax)
         PutResponse { PrevKv: { } item } => item.Key.Length + item.Value.Length,
         TxnResponse { Responses: { } parts } => parts.Sum(
             part => SizeOf(part.ResponseRange) + SizeOf(part.ResponseDeleteRange) + SizeOf(part.ResponsePut) + SizeOf(part.ResponseTxn)),
-        LeaseTimeToLiveResponse { Keys: { } keys } => keys.Sum(key => (long)key.Length),
+        LeaseTimeToLiveResponse { Keys: { } keys } => keys.Sum(key => (long)key.Length + sizeof(long)),
         LeaseLeasesResponse { Leases: { } leases } => (long)leases.Count * sizeof(long),
         _ => 0,
     };
@@ -106,40 +102,12 @@ internal sealed class CallMemory(long bytesMax)
         return bytes;
     }
 
-    private void Take(long bytes)
-    {
-        if (!TryTake(bytes))
-        {
-            throw EtcdErrors.TooManyRequests();
-        }
-    }
-
-    private bool TryTake(long bytes)
-    {
-        // If nothing else needs memory, one call may be longer than the limit.
-        long taken = Interlocked.Add(ref _taken, bytes);
-        bool fits = taken <= bytesMax || taken == bytes;
-        if (!fits)
-        {
-            GiveBack(bytes);
-        }
-
-        return fits;
-    }
-
-    private void GiveBack(long bytes) => Interlocked.Add(ref _taken, -bytes);
-
-    private sealed class Share(CallMemory memory, long bytes) : IDisposable
-    {
-        public void Dispose() => memory.GiveBack(bytes);
-    }
-
     /// <summary>The body of a request, which counts what is held of it.</summary>
     /// <param name="publicDeadline">Null unless anybody may send the request.</param>
-    private sealed class ArrivingRequest(CallMemory memory, PipeReader body, CancellationTokenSource? publicDeadline)
+    private sealed class ArrivingRequest(MemoryLimiter memory, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
-        private long _taken;
+        private MemoryLimiter.Permit? _permit;
 
         public PipeReader Reader => this;
 
@@ -168,21 +136,21 @@ internal sealed class CallMemory(long bytesMax)
         public void Dispose()
         {
             publicDeadline?.Dispose();
-            memory.GiveBack(Interlocked.Exchange(ref _taken, 0));
+            _permit?.Dispose();
         }
 
         private void Hold(long bytes)
         {
-            long more = bytes - _taken;
-            if (more > 0 && bytes > FreeBytes)
+            if (bytes > (_permit?.Bytes ?? FreeBytes))
             {
                 if (publicDeadline is not null)
                 {
                     throw EtcdErrors.Of(TooLongForPublic);
                 }
 
-                memory.Take(more);
-                _taken = bytes;
+                // Each request is its own owner: one connection may carry the puts of a whole program.
+                _permit?.Dispose();
+                _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests();
             }
         }
     }

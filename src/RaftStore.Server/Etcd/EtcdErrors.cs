@@ -19,9 +19,11 @@ internal static class EtcdErrors
 
     public static RpcException TooManyRequests() => Of(StatusCode.ResourceExhausted, "too many requests");
 
-    public static RpcException ResponseTooLarge() => Of(StatusCode.ResourceExhausted, "the response is too large for this node; read in pages, with a limit");
+    /// <summary>The error for a response that got no permit.</summary>
+    public static RpcException OfMemory(Problem refused) => refused.Type == ProblemType.Overloaded ? TooManyRequests()
+        : Of(StatusCode.ResourceExhausted, "the response is too large for one message, or for this node's memory budget (--max-memory); read in pages");
 
-    public static RpcException ResponseDropped() => Precondition("the write was applied, but this node has no memory for its response; read the keys");
+    public static RpcException ResponseDropped() => Precondition("the write was applied, but its response does not fit into the memory budget; read the keys");
 
     public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
 

@@ -42,7 +42,7 @@ internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
 
     /// <summary>Describes the caller to the service.</summary>
     protected EtcdCall CallFrom(HttpContext context, CancellationToken cancelled) =>
-        new(CallerFeature.CallOf(context, right), cancelled);
+        new(CallerFeature.CallOf(context, right), cancelled) { Http = context };
 }
 
 /// <summary>A method with one request and one answer.</summary>
@@ -50,26 +50,39 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
     Method<TRequest, TResponse> method, Right right, Func<EtcdCall, TRequest, Task<TResponse>> answer, params string[] json)
     : EtcdMethod(method, right, json)
     where TRequest : class
-    where TResponse : class
+    where TResponse : class, new()
 {
+    /// <summary>A short response goes out together with the end of its call.</summary>
+    private static readonly WriteOptions WithoutFlush = new(WriteFlags.BufferHint);
+
     /// <inheritdoc/>
-    public override void AddTo(ServiceMethodProviderContext<EtcdApi> grpc, CallGuard guard) => grpc.AddUnaryMethod(method, [], async (_, request, context) =>
+    /// <remarks>On the wire, a stream of one message is the same as a unary response. But it lets the handler wait until the client has read it.</remarks>
+    public override void AddTo(ServiceMethodProviderContext<EtcdApi> grpc, CallGuard guard) => grpc.AddServerStreamingMethod(
+        method, [], (_, request, responses, context) => RespondAsync(guard, request, responses, context));
+
+    /// <inheritdoc/>
+    protected override ValueTask<Problem?> HandleAsync(JsonGateway gateway, HttpContext context, ApiRequest request) =>
+        gateway.AnswerAsync(context, request, answer);
+
+    private async Task RespondAsync(CallGuard guard, TRequest request, IServerStreamWriter<TResponse> responses, ServerCallContext context)
     {
         HttpContext http = context.GetHttpContext();
         guard.Check(http, request);
         try
         {
-            return guard.Memory.Count(http, await answer(CallFrom(http, context.CancellationToken), request));
+            TResponse response = await answer(CallFrom(http, context.CancellationToken), request);
+            responses.WriteOptions = WithoutFlush;
+            await (await guard.Memory.HoldAsync(http, response, isJson: false) ? LongResponse.SendAsync(http, response) : responses.WriteAsync(response));
         }
         catch (AccessDeniedException denied)
         {
             throw EtcdErrors.Of(denied);
         }
-    });
-
-    /// <inheritdoc/>
-    protected override ValueTask<Problem?> HandleAsync(JsonGateway gateway, HttpContext context, ApiRequest request) =>
-        gateway.AnswerAsync(context, request, answer);
+        catch (RevisionCompactedException lost)
+        {
+            throw EtcdErrors.Of(Outcomes.Of(lost));
+        }
+    }
 }
 
 /// <summary>A method with many answers, and one or many requests.</summary>

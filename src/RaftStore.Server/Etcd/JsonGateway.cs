@@ -10,9 +10,6 @@ namespace RaftStore.Server.Etcd;
 /// <summary>The same methods as JSON over HTTP/1.1, as etcd's gateway has them. Bodies may have any media type.</summary>
 internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGuard guard)
 {
-    /// <summary>An answer in base64 is a third longer, and is in a buffer that has room for more.</summary>
-    private const int JsonCopies = 3;
-
     /// <summary>The longest request. In base64, it is a third longer than what it holds.</summary>
     public BodyLimit BodyLimit { get; } = bytes => store.CheckTransactionAsync(bytes / 4 * 3);
 
@@ -29,14 +26,18 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
 
         try
         {
-            EtcdCall call = new(request.Call, context.RequestAborted);
-            TResponse message = requests is [var only]
-                ? guard.Memory.Count(context, await answer(call, only), JsonCopies)
-                : throw Malformed("one object is needed");
+            EtcdCall call = new(request.Call, context.RequestAborted) { Http = context };
+            TResponse message = requests is [var only] ? await answer(call, only) : throw Malformed("one object is needed");
+            bool isLong = await guard.Memory.HoldAsync(context, message, isJson: true);
             ArrayBufferWriter<byte> body = new(256);
             using Utf8JsonWriter json = new(body);
             EtcdJson.Write(json, message);
             WholeBody.Write(context.Response, MediaTypes.Json, body.WrittenSpan);
+            if (isLong)
+            {
+                // The permit must last until the client has it.
+                await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
+            }
         }
         catch (AccessDeniedException denied)
         {

@@ -1,3 +1,4 @@
+using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node;
@@ -9,39 +10,36 @@ namespace RaftStore.Server.Etcd;
 /// <summary>Reads and writes of keys: etcd's service <c>KV</c>.</summary>
 internal sealed class KvCalls(NodeHost host, StoreService store)
 {
-    /// <summary>The longest value that is sent from whatever thread has it.</summary>
-    private const int ShortBytesMax = 16 << 10;
-
     /// <summary>Reads a range.</summary>
     public async Task<RangeResponse> RangeAsync(EtcdCall call, RangeRequest request)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
-        ReadTerms terms = new(request.Serializable, Revision: query.Revision == 0 ? null : query.Revision);
+        ReadTerms terms = new(request.Serializable, Revision: query.Revision == 0 ? null : query.Revision) { ReadsKeys = true };
         ReadOutcome read = await store.ReadAsync(call.Service, terms, isShort ? ResumeOn.Pump : ResumeOn.ThreadPool);
-        if (read.Problem is { } refused)
+        KvReader reader = read.Reader ?? throw EtcdErrors.Of(read.Problem!);
+        RangeResponse? response = null;
+        try
         {
-            throw EtcdErrors.Of(refused);
-        }
-
-        KvView view = read.View!;
-        if (isShort)
-        {
-            if (!view.TryGet(request.Key.Span, view.Revision, out KvItem item))
+            ResponseHeader header = host.HeaderAt(reader.View.Revision);
+            if (isShort)
             {
-                return new RangeResponse { Header = host.HeaderAt(view.Revision) };
-            }
+                bool exists = reader.TryGet(request.Key.Span, header.Revision, CallMemory.FreeBytes, out KvItem item, out int valueBytes);
+                if (valueBytes == item.Value.Length)
+                {
+                    return new RangeResponse { Header = header, Kvs = exists ? [item.ToMessage()] : null, Count = exists ? 1 : 0 };
+                }
 
-            if (item.Value.Length > ShortBytesMax)
-            {
                 // Copying and sending takes too long for the pump's thread.
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 
-            return new RangeResponse { Header = host.HeaderAt(view.Revision), Kvs = [item.ToMessage()], Count = 1 };
+            return response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
         }
-
-        return ToResponse(view.Answer(query)) with { Header = host.HeaderAt(view.Revision) };
+        finally
+        {
+            Release(call, reader, response);
+        }
     }
 
     /// <summary>Writes a key.</summary>
@@ -58,12 +56,11 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
     public async Task<DeleteRangeResponse> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
     {
         KeyRange range = EtcdMessages.ToRange(request.Key, request.RangeEnd);
-        ChangeOutcome outcome = await (request.RangeEnd.IsEmpty
-            ? store.WriteAsync(call.Service, new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv))
-            : store.WriteAsync(call.Service, new DeleteRangeCommand(range, request.PrevKv)));
-        return outcome.Problem is { } refused
-            ? throw EtcdErrors.Of(refused)
-            : TxnCalls.ToDeleteResponse(outcome.Result) with { Header = host.HeaderAt(outcome.Result.Revision) };
+        ChangeOutcome outcome = request.RangeEnd.IsEmpty
+            ? await store.WriteAsync(call.Service, new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv))
+            : request.PrevKv ? await store.DeleteWithPreviousAsync(call.Service, range) : await store.WriteAsync(call.Service, new DeleteRangeCommand(range));
+        return await RespondAsync(call, outcome, hasWritten: true, async () =>
+            await TxnCalls.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with { Header = host.HeaderAt(outcome.Result.Revision) });
     }
 
     /// <summary>Drops the history before a revision.</summary>
@@ -99,11 +96,43 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
         return request.IgnoreLease ? PutLease.Kept : request.Lease == 0 ? PutLease.None : PutLease.Of(request.Lease);
     }
 
-    /// <summary>The answer to a query, without its header.</summary>
-    public static RangeResponse ToResponse(in RangeAnswer answer) => new()
+    /// <summary>The response to a query, without its header.</summary>
+    public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, StoreService store)
     {
-        Kvs = [.. answer.Items.Select(item => item.ToMessage())],
-        Count = answer.Count,
-        More = answer.More,
-    };
+        (List<KeyValue> items, bool more) = await DeferredItems.ReadAsync(call, cursor, store.Responses);
+        return new RangeResponse { Kvs = items, More = more, Count = cursor.Count() };
+    }
+
+    /// <summary>Makes the response to a command, and takes over its reader.</summary>
+    /// <param name="hasWritten">True if a failure must not look as if nothing had happened.</param>
+    public static async ValueTask<T> RespondAsync<T>(EtcdCall call, ChangeOutcome outcome, bool hasWritten, Func<ValueTask<T>> make)
+        where T : class
+    {
+        T? response = outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : null;
+        try
+        {
+            return response = await make();
+        }
+        catch (Exception lost) when (hasWritten && lost is RevisionCompactedException or RpcException)
+        {
+            throw EtcdErrors.ResponseDropped();
+        }
+        finally
+        {
+            Release(call, outcome.Reader, response);
+        }
+    }
+
+    /// <summary>Ends a read scope now, or with the request if the response still has items in the store.</summary>
+    private static void Release(EtcdCall call, KvReader? reader, object? response)
+    {
+        if (reader is not null && DeferredItems.In(response).Any())
+        {
+            call.Http!.Response.RegisterForDispose(reader);
+        }
+        else
+        {
+            reader?.Dispose();
+        }
+    }
 }

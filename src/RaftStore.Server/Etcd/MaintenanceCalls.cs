@@ -78,7 +78,7 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
     public async Task<HashResponse> HashKvAsync(EtcdCall call, HashKvRequest request)
     {
         long? revision = request.Revision == 0 ? null : request.Revision;
-        ReadOutcome read = await store.ReadAsync(call.Service, new ReadTerms(IsStale: true, Revision: revision));
+        using ReadOutcome read = await store.ReadAsync(call.Service, new ReadTerms(IsStale: true, Revision: revision) { ReadsKeys = true });
         if (read.Problem is { } refused)
         {
             throw EtcdErrors.Of(refused);
@@ -87,15 +87,14 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
         KvView view = read.View!;
         XxHash32 hash = new();
         byte[] numbers = new byte[2 * sizeof(long)];
-        foreach (KvItem item in view.ItemsAt(revision ?? view.Revision))
+        read.Reader!.Read(new RangeQuery(KeyRange.From(default)) { Revision = revision ?? 0 }).Visit((in KvItemSpan item) =>
         {
             BinaryPrimitives.WriteInt64LittleEndian(numbers, item.ModRevision);
             BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(sizeof(long)), item.Version);
             hash.Append(numbers);
-            hash.Append(item.Key.Span);
-            hash.Append(item.Value.Span);
-        }
-
+            hash.Append(item.KeyAndValue);
+            return true;
+        });
         return new HashResponse { Header = host.HeaderAt(view.Revision), Hash = hash.GetCurrentHashAsUInt32(), CompactRevision = view.CompactedRevision };
     }
 

@@ -106,7 +106,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         RequestOp read = new() { RequestRange = new RangeRequest { Key = key } };
         RequestOp put = new() { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease } };
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
-        call = call with { Cancelled = end.Token };
+        call = call with { Cancelled = end.Token, Http = null };
         while (true)
         {
             TxnResponse entered = await transactions.TxnAsync(call, new TxnRequest { Success = [put, read] });
@@ -230,7 +230,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     private Task<RangeResponse> OldestAsync(EtcdCall call, ReadOnlyMemory<byte> name)
     {
         KeyRange range = Under(name);
-        return keys.RangeAsync(call, new RangeRequest
+        return keys.RangeAsync(call with { Http = null }, new RangeRequest
         {
             Key = range.Start,
             RangeEnd = range.End!.Value,

@@ -14,6 +14,9 @@ internal sealed class SessionWatch : IDisposable
     /// <summary>If more revisions than this are waiting, the client is behind, and gets them in one answer.</summary>
     private const int SeparateMax = 32;
 
+    /// <summary>About what an event takes in a message besides its keys and values, in bytes.</summary>
+    private const int EventOverheadBytes = 32;
+
     private readonly CancellationTokenSource _end;
 
     private readonly long _begun;
@@ -60,33 +63,34 @@ internal sealed class SessionWatch : IDisposable
 
     /// <summary>The answers for some changes. As with etcd, what the client had missed at the beginning is in one answer, and later each revision has its own.
     /// A revision is never divided, unless the client allows parts.</summary>
-    public IEnumerable<WatchResponse> ToAnswers(IReadOnlyList<WatchMessage> messages)
+    /// <param name="isEncoded">True for gRPC, which sends the same bytes to every watch. False for JSON.</param>
+    public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToAnswers(IReadOnlyList<WatchMessage> messages, bool isEncoded)
     {
-        List<Event> events = [];
+        List<WatchedChange> events = [];
         long bytes = 0;
         foreach (WatchMessage message in messages)
         {
             if (events.Count > 0 && message.Revision > _begun && messages.Count <= SeparateMax)
             {
-                yield return new WatchResponse { WatchId = Id, Events = events };
+                yield return ToResponse(events, isEncoded, isFragment: false);
                 (events, bytes) = ([], 0);
             }
 
             foreach (WatchedChange change in message.Changes)
             {
-                long size = change.Item.Key.Length + change.Item.Value.Length + (change.Previous?.Value.Length ?? 0);
+                long size = change.Bytes + EventOverheadBytes;
                 if (Request.Fragment && events.Count > 0 && bytes + size > FragmentBytesMax)
                 {
-                    yield return new WatchResponse { WatchId = Id, Events = events, Fragment = true };
+                    yield return ToResponse(events, isEncoded, isFragment: true);
                     (events, bytes) = ([], 0);
                 }
 
-                events.Add(ToEvent(change));
+                events.Add(change);
                 bytes += size;
             }
         }
 
-        yield return new WatchResponse { WatchId = Id, Events = events };
+        yield return ToResponse(events, isEncoded, isFragment: false);
     }
 
     /// <summary>Ends it. May be called more than once.</summary>
@@ -99,7 +103,19 @@ internal sealed class SessionWatch : IDisposable
         _end.Dispose();
     }
 
-    private static Event ToEvent(in WatchedChange change) => change.Item.Version == 0
+    /// <summary>Encodes a change for the first watch that sends it.</summary>
+    private static byte[] Encode(WatchedChange change) => change.Encoded
+        ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, new((int)change.Bytes + (4 * EventOverheadBytes)));
+
+    private (WatchResponse, long, long) ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment)
+    {
+        WatchResponse response = isEncoded
+            ? new() { WatchId = Id, Fragment = isFragment, EncodedEvents = changes.ConvertAll(Encode) }
+            : new() { WatchId = Id, Fragment = isFragment, Events = changes.ConvertAll(ToEvent) };
+        return (response, changes[^1].Item.ModRevision, changes.Sum(change => change.Bytes + EventOverheadBytes) * (isEncoded ? 1 : 2));
+    }
+
+    private static Event ToEvent(WatchedChange change) => change.Item.Version == 0
         ? new Event
         {
             Type = EventType.Delete,

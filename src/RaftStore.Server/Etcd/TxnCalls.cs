@@ -12,24 +12,26 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         KvTransaction transaction = ToTransaction(request);
-        if (transaction.HasValidKeys && transaction.Check() is not null)
+        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request));
+        if (outcome.Problem?.Type == ProblemType.InvalidRequest && transaction.Check() is not null)
         {
             // Everything else that a transaction may not do has been checked.
             throw EtcdErrors.DuplicateKey();
         }
 
-        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request));
-        return outcome.Problem is { } refused
-            ? throw EtcdErrors.Of(refused)
-            : ToResponse(request, outcome.Result) with { Header = host.HeaderAt(outcome.Result.Revision) };
+        return await KvCalls.RespondAsync(call, outcome, !transaction.OnlyReads,
+            async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = host.HeaderAt(outcome.Result.Revision) });
     }
 
-    /// <summary>The answer to a delete, without its header.</summary>
-    public static DeleteRangeResponse ToDeleteResponse(in KvResult result) => new()
+    /// <summary>The response to a delete, without its header.</summary>
+    public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(EtcdCall call, KvResult result, KvReader? reader, StoreService store) => new()
     {
         Deleted = result.Deleted,
-        PrevKvs = result.Previous is { } one ? [one.ToMessage()] : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())],
+        PrevKvs = result.Deferred is { } query ? (await DeferredItems.ReadAsync(call, reader!.Read(query), store.Responses)).Items : ItemsOf(result),
     };
+
+    private static List<KeyValue> ItemsOf(in KvResult result)
+        => result.Previous is { } one ? [one.ToMessage()] : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())];
 
     /// <summary>True if it has operations, and all are reads that may be stale. etcd also lets bare comparisons be stale, but nobody asked for that.</summary>
     private static bool IsSerializable(TxnRequest request)
@@ -108,33 +110,28 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
         return operations;
     }
 
-    private static TxnResponse ToResponse(TxnRequest request, in KvResult result)
+    private async ValueTask<TxnResponse> ToResponseAsync(EtcdCall call, TxnRequest request, KvResult result, KvReader? reader)
     {
         bool succeeded = result.Status == KvStatus.Done;
-        long revision = result.Revision;
         List<RequestOp> requests = (succeeded ? request.Success : request.Failure) ?? [];
-        return new TxnResponse
+        ResponseHeader header = new() { Revision = result.Revision };
+        List<ResponseOp> responses = new(requests.Count);
+        for (int i = 0; i < requests.Count; i++)
         {
-            Succeeded = succeeded,
-            Responses = [.. requests.Zip(result.Parts, (operation, part) => ToResponse(operation, part, new ResponseHeader { Revision = revision }))],
-        };
-    }
-
-    private static ResponseOp ToResponse(RequestOp request, KvResult result, ResponseHeader header)
-    {
-        if (request.RequestRange is not null)
-        {
-            RangeAnswer answer = new([.. result.Parts.Select(part => part.Previous!.Value)], result.Deleted, More: result.Version != 0);
-            return new ResponseOp { ResponseRange = KvCalls.ToResponse(answer) with { Header = header } };
+            KvResult part = result.Parts[i];
+            responses.Add(requests[i] switch
+            {
+                { RequestRange: not null } when part.Deferred is { } query
+                    => new ResponseOp { ResponseRange = await KvCalls.ReadAsync(call, reader!.Read(query), store) with { Header = header } },
+                { RequestRange: not null }
+                    => new ResponseOp { ResponseRange = new() { Header = header, Kvs = ItemsOf(part), Count = part.Deleted, More = part.Version != 0 } },
+                { RequestPut: not null } => new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() } },
+                { RequestDeleteRange: null, RequestTxn: { } nested }
+                    => new ResponseOp { ResponseTxn = await ToResponseAsync(call, nested, part, reader) with { Header = header } },
+                _ => new ResponseOp { ResponseDeleteRange = await ToDeleteResponseAsync(call, part, reader, store) with { Header = header } },
+            });
         }
 
-        if (request.RequestPut is not null)
-        {
-            return new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = result.Previous.ToMessage() } };
-        }
-
-        return request.RequestTxn is { } nested
-            ? new ResponseOp { ResponseTxn = ToResponse(nested, result) with { Header = header } }
-            : new ResponseOp { ResponseDeleteRange = ToDeleteResponse(result) with { Header = header } };
+        return new TxnResponse { Succeeded = succeeded, Responses = responses };
     }
 }

@@ -3,6 +3,7 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Server.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Watches;
@@ -18,8 +19,8 @@ internal sealed class WatchSession(
     /// <summary>The id in answers that concern no watch, or all of them.</summary>
     private const long NoWatch = -1;
 
-    /// <summary>How many bytes of keys and values from history are in one answer, unless one revision has more.</summary>
-    private const long HistoryBytesMax = 16 << 20;
+    /// <summary>How much memory the changes from history in one response may take, in bytes, unless one revision needs more.</summary>
+    private const long HistoryBytesMax = 32 << 20;
 
     private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
 
@@ -35,6 +36,7 @@ internal sealed class WatchSession(
 
     private readonly Dictionary<long, SessionWatch> _watches = [];
     private readonly List<Task> _tasks = [];
+    private readonly object _memoryOwner = call.Http is { } http ? ResponseMemory.OwnerOf(http) : new object();
     private long _nextId;
     private bool _owesProgress;
     private volatile ExceptionDispatchInfo? _failure;
@@ -158,6 +160,7 @@ internal sealed class WatchSession(
             // Clients expect what they have missed in one answer.
             stream.PieceBytes = HistoryBytesMax;
             stream.NeedsLeader = false;
+            stream.MemoryOwner = _memoryOwner;
             SessionWatch watch = new(id, request, stream, header.Revision, _end.Token);
             _watches.Add(id, watch);
             _tasks.Add(FollowAsync(watch));
@@ -193,10 +196,10 @@ internal sealed class WatchSession(
                 long revision = watch.Stream.Revision;
                 if (messages.Count > 0)
                 {
-                    foreach (WatchResponse answer in watch.ToAnswers(messages))
+                    // Only gRPC's calls have their request.
+                    foreach ((WatchResponse response, long last, long bytes) in watch.ToAnswers(messages, isEncoded: call.Http is not null))
                     {
-                        using IDisposable? share = await memory.CountAsync(answer.Events!, watch.Ended);
-                        await SendAsync(answer with { Header = host.HeaderAt(answer.Events![^1].Kv!.ModRevision) }, watch);
+                        await SendAsync(response with { Header = host.HeaderAt(last) }, watch, bytes);
                     }
                 }
                 else if (watch.Stream.IsStalled)
@@ -281,11 +284,13 @@ internal sealed class WatchSession(
 
     /// <summary>Sends an answer when it is its turn.</summary>
     /// <param name="watch">The watch that it concerns. If that has ended, nothing is sent.</param>
-    private async Task SendAsync(WatchResponse answer, SessionWatch? watch = null)
+    /// <param name="bytes">What it takes in the connection's buffer until the client has read it.</param>
+    private async Task SendAsync(WatchResponse answer, SessionWatch? watch = null, long bytes = 0)
     {
         await _turn.WaitAsync(watch?.Ended ?? _end.Token);
         try
         {
+            using IDisposable? permit = await memory.HoldForWatchAsync(_memoryOwner, bytes, watch?.Ended ?? _end.Token);
             watch?.Ended.ThrowIfCancellationRequested();
             await answers.WriteAsync(answer, _end.Token);
         }

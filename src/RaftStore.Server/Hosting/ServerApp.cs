@@ -68,7 +68,7 @@ internal static class ServerApp
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.CreateBoundListenSocket = ClientSockets.Listen;
-            sockets.MaxReadBufferSize = ReadAheadBytesFor(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+            sockets.MaxReadBufferSize = ReadAheadBytesFor(settings.MaxMemoryBytes);
             sockets.UnsafePreferInlineScheduling = true;
         });
         builder.WebHost.UseUrls([.. settings.Listen]);
@@ -161,7 +161,7 @@ internal static class ServerApp
         kestrel.AllowResponseHeaderCompression = false;
         kestrel.AllowAlternateSchemes = true;
         kestrel.RequestHeaderEncodingSelector = static name => name == HeaderNames.ContentLength ? Digits : name == ":authority" ? Authority : null!;
-        long memoryBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+        long memoryBytes = settings.MaxMemoryBytes;
         ClientLimits clients = kestrel.ApplicationServices.GetRequiredService<ClientLimits>();
         UnreadAnswers unread = new(UnreadAnswers.PlacesMaxFor(memoryBytes));
 

@@ -4,7 +4,6 @@ using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Http;
 
@@ -15,10 +14,11 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     /// <summary>How long an answer has to reach the client before its connection is aborted.</summary>
     private static readonly TimeSpan TimeToAnswer = TimeSpan.FromMilliseconds(100);
 
-    private static readonly long MemoryBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
-
     private readonly ArrivingBodies _arriving = new(
-        ArrivingBodies.BytesMaxFor(MemoryBytes), TimeProvider.System, static () => MemoryMonitor.UsedBytes > MemoryBytes / 4 * 3);
+        ArrivingBodies.BytesMaxFor(settings.MaxMemoryBytes), TimeProvider.System, () => GC.GetTotalMemory(false) > settings.MaxMemoryBytes / 4 * 3);
+
+    /// <summary>Bytes of the bodies that have arrived in part.</summary>
+    public long ArrivingBytes => _arriving.Bytes;
 
     /// <summary>Makes a buffer to read into.</summary>
     public BodyBuffer NewBuffer() => new(_arriving);

@@ -12,7 +12,7 @@ using RaftStore.Server.Startup;
 namespace RaftStore.Server.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
-internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, CommonHeaders common)
+internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, CommonHeaders common, Func<MemoryUsage> measureMemory)
 {
     private readonly long _startedMs = Environment.TickCount64;
 
@@ -166,10 +166,28 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         json.WriteEndArray();
     }
 
+    /// <summary>Exact totals would tell when a key of somebody else is created, and how long its value is.</summary>
+    private static bool ShowsTotals(KvView view, Caller caller) => Permissions.Check(new ServiceCall(caller, Right.Metrics), view.Table<AuthView>()) is null;
+
+    private void WriteMemory(Utf8JsonWriter json, bool showsParts)
+    {
+        MemoryUsage memory = measureMemory();
+        json.WriteStartObject("memory"u8);
+        json.WriteNumber("usedBytes"u8, memory.ResidentBytes);
+        json.WriteNumber("limitBytes"u8, memory.LimitBytes);
+        if (showsParts)
+        {
+            json.WriteStartObject("parts"u8);
+            Array.ForEach(memory.Parts, part => json.WriteNumber(part.Name, part.Bytes));
+            json.WriteEndObject();
+        }
+
+        json.WriteEndObject();
+    }
+
     private void WriteStore(Utf8JsonWriter json, KvView view, Caller caller)
     {
-        // Exact totals would tell when a key of somebody else is created, and how long its value is.
-        bool showsTotals = Permissions.Check(new ServiceCall(caller, Right.Metrics), view.Table<AuthView>()) is null;
+        bool showsTotals = ShowsTotals(view, caller);
         json.WriteNumber("revision"u8, view.Revision);
         json.WriteNumber("compactedRevision"u8, view.CompactedRevision);
         json.WriteNumber("rulesVersion"u8, (int)view.Rules);
@@ -184,7 +202,8 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         json.WriteStartObject("quota"u8);
         if (showsTotals)
         {
-            json.WriteNumber("usedBytes"u8, quota.UsedBytes);
+            json.WriteNumber("usedBytes"u8, view.UsedBytes);
+            json.WriteNumber("historyBytes"u8, view.HistoryBytes);
         }
 
         json.WriteNumber("limitBytes"u8, quota.LimitBytes);
@@ -225,14 +244,7 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         }
 
         WriteCertificates(json);
-        if (host.Memory is { } memory)
-        {
-            json.WriteStartObject("memory"u8);
-            json.WriteNumber("usedBytes"u8, MemoryMonitor.UsedBytes);
-            json.WriteNumber("limitBytes"u8, memory.LimitBytes);
-            json.WriteEndObject();
-        }
-
+        WriteMemory(json, showsParts: view is not null && ShowsTotals(view, caller));
         json.WriteStartObject("syncLatency"u8);
         json.WriteNumber("p50Us"u8, status.SyncLatency.P50Microseconds);
         json.WriteNumber("p99Us"u8, status.SyncLatency.P99Microseconds);

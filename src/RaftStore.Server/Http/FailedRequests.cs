@@ -36,12 +36,11 @@ internal sealed class FailedRequests(NodeHost host, CommonHeaders common, ILogge
         ProblemWriter.Write(context, problem, common.LeaderName);
     }
 
-    /// <summary>Answers after a caller has asked for what they may not read.</summary>
-    public void RefuseAccess(HttpContext context, Problem problem)
+    /// <summary>Responds with an error, or cuts off a response that has begun.</summary>
+    public void RefuseOrAbort(HttpContext context, Problem problem)
     {
-        if (context.Response.HasStarted)
+        if (context.Response.HasStarted || context.Response.BodyWriter is { CanGetUnflushedBytes: true, UnflushedBytes: > 0 })
         {
-            // They have lost the right in the middle of a long answer.
             context.Abort();
             return;
         }

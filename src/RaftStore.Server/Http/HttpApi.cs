@@ -49,7 +49,8 @@ internal sealed class HttpApi : IDisposable
         _watches = new WatchEndpoint(store, bodies, _common);
         SettingsEndpoint changes = new(store, bodies, _common);
         MembersEndpoint members = new(host, membership, bodies, _common);
-        ClusterEndpoints cluster = new(host, settings, _common);
+        Func<MemoryUsage> memory = () => store.MeasureMemory(bodies.ArrivingBytes);
+        ClusterEndpoints cluster = new(host, settings, _common, memory);
         LeaseEndpoints leases = new(store, bodies, _common);
         _locks = new LockService(host, store);
         LockEndpoints locks = new(_locks, bodies, _common);
@@ -97,7 +98,7 @@ internal sealed class HttpApi : IDisposable
         ];
         _routes = new RouteTable(rows, new ApiRoute("other", "", "", Needs.Nothing, Right.None, RefuseUnknown) { IsUnlimited = true });
         _metrics = new HttpMetrics([.. _routes.All]);
-        _metricsEndpoint = new MetricsEndpoint(host, _metrics, access, _common, settings);
+        _metricsEndpoint = new MetricsEndpoint(host, _metrics, access, _common, settings, memory);
     }
 
     /// <summary>All routes. To add one, add a row here and a file that answers it.</summary>

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using System.Runtime.CompilerServices;
 using RaftStore.Kv;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;
@@ -12,13 +11,6 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
 {
     /// <summary>The most bytes of keys and values on one page.</summary>
     private const long PageBytesMax = 4L << 20;
-
-    /// <summary>How much a stream takes from the store at a time, unless one item is larger: enough to keep a connection busy, yet little enough for many
-    /// slow clients.</summary>
-    private const long StreamPageBytes = 64L << 10;
-
-    private static readonly byte[] PageSeparator = [(byte)','];
-    private static readonly byte[] StreamSeparator = [(byte)'\n'];
 
     /// <summary>Answers <c>GET</c> and <c>HEAD</c> for a range.</summary>
     public async ValueTask<Problem?> ListAsync(HttpContext context, KvRequest request)
@@ -55,34 +47,29 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
             range = cursor.Rest(range, request.Reverse);
         }
 
-        ReadOutcome read = await store.ReadAsync(request.Call, terms);
+        using ReadOutcome read = await store.ReadAsync(request.Call, terms with { ReadsKeys = true });
         if (KvReads.TellAge(context.Response, read) is { } refused)
         {
             return refused;
         }
 
-        KvView view = read.View!;
-        view.Demand(range);
-        long revision = terms.Revision ?? view.Revision;
-        common.Apply(context.Response, view.Revision);
+        long revision = terms.Revision ?? read.View!.Revision;
+        bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
+        RangeCursor items = read.Reader!.Read(new RangeQuery(range)
+        {
+            Revision = revision,
+            Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.LimitMax,
+            IsDescending = request.Reverse,
+            KeysOnly = request.KeysOnly,
+        });
+        common.Apply(context.Response, read.View!.Revision);
         if (request.CountOnly)
         {
-            WriteCount(context.Response, revision, view.Count(range, revision));
-        }
-        else if (UnreadAnswers.Check(context) is { } crowded)
-        {
-            return crowded;
-        }
-        else if (MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson))
-        {
-            await StreamAsync(context, request, range, revision);
-        }
-        else
-        {
-            await WritePageAsync(context.Response, request, view, range, revision, digest);
+            WriteCount(context.Response, revision, items.Count());
+            return null;
         }
 
-        return null;
+        return UnreadAnswers.Check(context) ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, digest));
     }
 
     private static void WriteCount(HttpResponse response, long revision, long count)
@@ -96,86 +83,87 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
         WholeBody.Write(response, MediaTypes.Json, body.Written);
     }
 
-    private static async ValueTask WritePageAsync(HttpResponse response, KvRequest request, KvView view, KeyRange range, long revision, ulong digest)
-    {
-        KvPage page = view.List(range, revision, request.Limit == 0 ? KvRequest.LimitMax : request.Limit, PageBytesMax, request.Reverse);
-        response.ContentType = MediaTypes.Json;
-        PipeWriter writer = response.BodyWriter;
-        WritePageHead(writer, page, revision, digest);
-        await WriteItemsAsync(writer, page.Items, request, PageSeparator, trailing: false);
-        writer.Write("]}"u8);
-    }
-
-    private static void WritePageHead(PipeWriter writer, in KvPage page, long revision, ulong digest)
+    private static void WritePageHead(PipeWriter writer, in RangeExtent page, long revision, ulong digest)
     {
         writer.Write("{\"revision\":"u8);
         writer.WriteNumber(revision);
         writer.Write(",\"count\":"u8);
-        writer.WriteNumber(page.Items.Count);
+        writer.WriteNumber(page.Items);
         writer.Write(page.More ? ",\"more\":true"u8 : ",\"more\":false"u8);
         if (page.More)
         {
             writer.Write(",\"cursor\":"u8);
-            writer.WriteUtf8String(System.Text.Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.Items[^1].Key).Encode()));
+            writer.WriteUtf8String(System.Text.Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()));
         }
 
         writer.Write(",\"items\":["u8);
     }
 
-    /// <summary>Writes the whole range at one revision. Each page comes from the latest view, so that a slow client does not keep old versions of the tree
-    /// alive. If a compaction drops that revision meanwhile, the last line says so.</summary>
-    private async ValueTask StreamAsync(HttpContext context, KvRequest request, KeyRange range, long revision)
+    private static void WriteErrorLine(PipeWriter writer, Problem problem)
     {
-        context.Response.ContentType = MediaTypes.Ndjson;
-        if (HttpMethods.IsHead(context.Request.Method))
-        {
-            return;
-        }
-
-        PipeWriter writer = context.Response.BodyWriter;
-        int left = request.Limit == 0 ? int.MaxValue : request.Limit;
-        while (true)
-        {
-            ReadOutcome next = store.Continue(request.Call, revision);
-            if ((next.Problem ?? CheckRights(next.View!, range)) is { } unreadable)
-            {
-                writer.Write("{\"error\":"u8);
-                writer.Write(ProblemWriter.Format(unreadable, leader: null, isWrite: false));
-                writer.Write("}\n"u8);
-                return;
-            }
-
-            KvPage page = next.View!.List(range, revision, Math.Min(left, KvRequest.LimitMax), StreamPageBytes, request.Reverse);
-            left -= page.Items.Count;
-            bool connected = await WriteItemsAsync(writer, page.Items, request, StreamSeparator, trailing: true);
-            if (!connected || !page.More || left == 0)
-            {
-                return;
-            }
-
-            range = ListCursor.RestAfter(range, page.Items[^1].Key, request.Reverse);
-        }
+        writer.Write("{\"error\":"u8);
+        writer.Write(ProblemWriter.Format(problem, leader: null, isWrite: false));
+        writer.Write("}\n"u8);
     }
 
-    /// <summary>Somebody may lose a right while they read a long list.</summary>
-    private static Problem? CheckRights(KvView view, KeyRange range) => view.MayRead(range) ? null : Permissions.Refuse(isKnown: true);
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private static async ValueTask<bool> WriteItemsAsync(PipeWriter writer, IReadOnlyList<KvItem> items, KvRequest request, byte[] separator, bool trailing)
+    private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, ulong digest)
     {
-        for (int i = 0; i < items.Count; i++)
+        RangeExtent page = items.Measure(PageBytesMax);
+        if (await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(page.LongestBytes)) is { } refused)
         {
-            if (!await writer.WriteItemAsync(items[i], request.KeysOnly, request.Utf8) || !await writer.SendAsync())
-            {
-                return false;
-            }
+            return refused;
+        }
 
-            if (trailing || i + 1 < items.Count)
+        context.Response.ContentType = MediaTypes.Json;
+        PipeWriter writer = context.Response.BodyWriter;
+        WritePageHead(writer, page, items.Query.Revision, digest);
+        foreach ((int i, KvItem item) in items.Items().Take(page.Items).Index())
+        {
+            writer.Write(i == 0 ? ""u8 : ","u8);
+            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
             {
-                writer.Write(separator);
+                return null;
             }
         }
 
-        return true;
+        writer.Write("]}"u8);
+        return null;
+    }
+
+    /// <summary>Writes the whole range at one revision. If the client is so slow that a compaction takes that revision away, the last line says so.</summary>
+    private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
+    {
+        bool isHead = HttpMethods.IsHead(context.Request.Method);
+        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(items.Measure().LongestBytes)) is { } refused)
+        {
+            return refused;
+        }
+
+        context.Response.ContentType = MediaTypes.Ndjson;
+        PipeWriter writer = context.Response.BodyWriter;
+        try
+        {
+            foreach (KvItem item in isHead ? [] : items.Items())
+            {
+                if (!store.MayStillRead(request.Call, items.Query.Range))
+                {
+                    WriteErrorLine(writer, Permissions.Refuse(isKnown: true));
+                    break;
+                }
+
+                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
+                {
+                    break;
+                }
+
+                writer.Write("\n"u8);
+            }
+        }
+        catch (RevisionCompactedException lost)
+        {
+            WriteErrorLine(writer, Outcomes.Of(lost));
+        }
+
+        return null;
     }
 }

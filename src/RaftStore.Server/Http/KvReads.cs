@@ -33,18 +33,31 @@ internal sealed class KvReads(StoreService store, CommonHeaders common)
             return badNoneMatch;
         }
 
-        ReadOutcome read = await store.ReadAsync(request.Call, request.Terms, ResumeOn.Pump);
+        using ReadOutcome read = await store.ReadAsync(request.Call, request.Terms with { ReadsKeys = true }, ResumeOn.Pump);
         if (TellAge(context.Response, read) is { } refused)
         {
             return refused;
         }
 
         KvView view = read.View!;
-        if (Find(context, request, view, match, out KvItem item) is { } absent)
+        if (Find(request, read.Reader!, match, out KvItem item, out int valueBytes) is { } absent)
         {
             return absent;
         }
 
+        if (valueBytes > SliceBytes)
+        {
+            // Copying and sending takes too long for a thread that serves other sockets or runs the pump.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            if ((UnreadAnswers.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } crowded)
+            {
+                return crowded;
+            }
+
+            read.Reader!.TryGet(request.Key, request.Revision ?? view.Revision, out item);
+        }
+
+        read.Dispose();
         HttpResponse response = context.Response;
         common.Apply(response, view.Revision);
         response.Headers.ETag = EntityTags.Format(item.ModRevision);
@@ -71,12 +84,13 @@ internal sealed class KvReads(StoreService store, CommonHeaders common)
         return read.Problem;
     }
 
-    /// <summary>Looks up the key.</summary>
+    /// <summary>Looks up the key. A long value is left out.</summary>
     /// <returns>The error to answer with, or null if <paramref name="item"/> is the answer.</returns>
-    private static Problem? Find(HttpContext context, KvRequest request, KvView view, EntityTag match, out KvItem item)
+    private static Problem? Find(KvRequest request, KvReader reader, EntityTag match, out KvItem item, out int valueBytes)
     {
+        KvView view = reader.View;
         long revision = request.Revision ?? view.Revision;
-        bool exists = view.TryGet(request.Key, revision, out item);
+        bool exists = reader.TryGet(request.Key, revision, SliceBytes, out item, out valueBytes);
         if (match.IsGiven && !match.Matches(item.ModRevision))
         {
             return new Problem(ProblemType.ConditionFailed, exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist.")
@@ -91,21 +105,15 @@ internal sealed class KvReads(StoreService store, CommonHeaders common)
             return new Problem(ProblemType.KeyNotFound, $"The key does not exist at revision {revision}.")
             {
                 StoreRevision = view.Revision,
-                DeletedRevision = view.DeletedRevision(request.Key, revision),
+                DeletedRevision = reader.DeletedRevision(request.Key, revision),
             };
         }
 
-        return item.Value.Length > SliceBytes ? UnreadAnswers.Check(context) : null;
+        return null;
     }
 
     private static async ValueTask WriteAsync(HttpContext context, KvRequest request, KvItem item)
     {
-        if (item.Value.Length > SliceBytes)
-        {
-            // Sending takes too long for a thread that serves other sockets or runs the pump.
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        }
-
         HttpResponse response = context.Response;
         IHeaderDictionary headers = response.Headers;
         headers["RaftStore-Create-Revision"] = item.CreateRevision.ToString(CultureInfo.InvariantCulture);

@@ -82,19 +82,16 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     }
 
     /// <summary>The part of the range after the cursor.</summary>
-    public KeyRange Rest(KeyRange range, bool reverse) => RestAfter(range, LastKey, reverse);
-
-    /// <summary>The part of the range after a key.</summary>
-    public static KeyRange RestAfter(KeyRange range, ReadOnlyMemory<byte> lastKey, bool reverse)
+    public KeyRange Rest(KeyRange range, bool reverse)
     {
         if (reverse)
         {
-            return range with { End = lastKey };
+            return range with { End = LastKey };
         }
 
         // The next key in byte order is the same key with a zero byte appended.
-        byte[] next = new byte[lastKey.Length + 1];
-        lastKey.Span.CopyTo(next);
+        byte[] next = new byte[LastKey.Length + 1];
+        LastKey.Span.CopyTo(next);
         return range with { Start = next };
     }
 }

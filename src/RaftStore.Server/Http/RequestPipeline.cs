@@ -86,7 +86,12 @@ internal sealed class RequestPipeline
         catch (AccessDeniedException denied)
         {
             problem = Permissions.Refuse(denied.IsKnown);
-            _failures.RefuseAccess(context, problem);
+            _failures.RefuseOrAbort(context, problem);
+        }
+        catch (RevisionCompactedException lost)
+        {
+            problem = Outcomes.Of(lost);
+            _failures.RefuseOrAbort(context, problem);
         }
         catch (BadHttpRequestException exception)
         {

@@ -7,11 +7,14 @@ using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Http;
 
-/// <summary>The cluster's settings as JSON. Bytes, counts and percentages are integers; times are strings such as "5s".</summary>
+/// <summary>The cluster's settings as JSON. Bytes, counts and percentages are integers; times are strings such as "5s". A limit that is
+/// not set is 0, or "none" for a time. <c>quotaBytes</c> then shows the quota in force.</summary>
 internal static class SettingsJson
 {
     /// <summary>No setting is a nested object, so deeper documents are refused early.</summary>
     private const int DepthMax = 4;
+
+    private const string NoDuration = "none";
 
     /// <summary>Formats all settings.</summary>
     public static byte[] Format(KvLimits limits)
@@ -24,11 +27,11 @@ internal static class SettingsJson
             long value = setting.ValueIn(limits);
             if (setting.Unit == KvSettingUnit.Milliseconds)
             {
-                json.WriteString(setting.Name, Quantities.FormatDuration(value));
+                json.WriteString(setting.Name, value == KvLimits.None ? NoDuration : Quantities.FormatDuration(value));
             }
             else
             {
-                json.WriteNumber(setting.Name, value);
+                json.WriteNumber(setting.Name, value != KvLimits.None ? value : setting.Name == "quotaBytes" ? limits.EffectiveQuotaBytes : 0);
             }
         }
 
@@ -58,9 +61,15 @@ internal static class SettingsJson
             return new Problem(ProblemType.InvalidSetting, $"'{Shown(property.Name)}' is not a setting. GET /v1/cluster/settings lists them.");
         }
 
+        if (setting.IsAutomatic)
+        {
+            return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' follows --max-memory of the smallest voter. Set quotaBytes for a lower quota.");
+        }
+
         if (!TryRead(setting, property.Value, out long value) || !setting.Allows(value))
         {
-            return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' must be {RangeOf(setting)}.");
+            string none = !setting.AllowsNone ? "" : setting.Unit == KvSettingUnit.Milliseconds ? $", or \"{NoDuration}\"" : ", or 0 for the default";
+            return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' must be {RangeOf(setting)}{none}.");
         }
 
         changes.Add(new KvSettingChange(setting, value));
@@ -69,8 +78,14 @@ internal static class SettingsJson
 
     private static bool TryRead(KvSetting setting, JsonElement element, out long value)
     {
-        value = 0;
-        return setting.Unit == KvSettingUnit.Milliseconds
+        value = KvLimits.None;
+        bool isDuration = setting.Unit == KvSettingUnit.Milliseconds;
+        if (setting.AllowsNone && element.GetRawText() == (isDuration ? $"\"{NoDuration}\"" : "0"))
+        {
+            return true;
+        }
+
+        return isDuration
             ? element.ValueKind == JsonValueKind.String && Quantities.TryParseDuration(element.GetString(), out value)
             : element.ValueKind == JsonValueKind.Number && element.TryGetInt64(out value);
     }

@@ -80,7 +80,7 @@ internal sealed class SnapshotEndpoint(NodeHost host, BackupService backups, Com
 
         // The final chunk is missing, so a client can tell that the answer was cut off.
         using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping.Token, captured.Dropped);
-        foreach (long _ in captured.View.WriteSnapshotInSteps(encoder))
+        foreach (long _ in captured.Reader.WriteSnapshotInSteps(encoder))
         {
             if ((await writer.FlushAsync(cutOff.Token)).IsCompleted)
             {

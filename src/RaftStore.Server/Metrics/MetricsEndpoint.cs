@@ -6,13 +6,15 @@ using RaftStore.Raft;
 using RaftStore.Server.Http;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Security;
+using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Metrics;
 
 /// <summary><c>/metrics</c>. Names and labels are listed in <c>docs/http-api.md</c>.</summary>
-internal sealed class MetricsEndpoint(NodeHost host, HttpMetrics http, AccessControl access, CommonHeaders common, ServerSettings settings)
+internal sealed class MetricsEndpoint(
+    NodeHost host, HttpMetrics http, AccessControl access, CommonHeaders common, ServerSettings settings, Func<MemoryUsage> measureMemory)
 {
     /// <summary>Answers a scrape.</summary>
     public void Write(HttpContext context)
@@ -32,7 +34,7 @@ internal sealed class MetricsEndpoint(NodeHost host, HttpMetrics http, AccessCon
             }
 
             text.CommonLabels = "";
-            WriteMemory(text, replica.Status, host.Memory);
+            WriteMemory(text, replica.Status, measureMemory());
         }
 
         text.Family("raftstore_certificate_expiry_timestamp_seconds", "gauge", "When a certificate of this node stops being valid.");
@@ -125,20 +127,19 @@ internal sealed class MetricsEndpoint(NodeHost host, HttpMetrics http, AccessCon
         text.Single("raftstore_store_keys", "gauge", "Live keys.", view.KeyCount);
         text.Single("raftstore_store_bytes", "gauge", "Bytes of keys and values, old versions included.", view.StoredBytes);
         text.Single("raftstore_quota_used_bytes", "gauge", "What counts towards the quota.", view.UsedBytes);
+        text.Single("raftstore_quota_history_bytes", "gauge", "The part of that which is history, and gives way to puts.", view.HistoryBytes);
         text.Single("raftstore_quota_limit_bytes", "gauge", "The quota. When it is reached, puts are refused.", quota.LimitBytes);
         text.Single("raftstore_quota_alarm", "gauge", "1 if the store is nearly full, or read-only.", quota.HasAlarm ? 1 : 0);
         text.Single("raftstore_store_cluster_time_seconds", "gauge", "Cluster time of the last applied entry.", view.ClusterTimeMs / 1e3);
     }
 
-    private static void WriteMemory(PrometheusText text, NodeStatus status, MemoryMonitor? memory)
+    private static void WriteMemory(PrometheusText text, NodeStatus status, MemoryUsage memory)
     {
         text.Single("raftstore_has_memory", "gauge", "0 while the node is short of memory and, as leader, refuses puts.", status.HasMemory ? 1 : 0);
-        if (memory is not null)
-        {
-            text.Single("raftstore_memory_used_bytes", "gauge", "Memory in use, including garbage not yet collected.",
-                MemoryMonitor.UsedBytes);
-            text.Single("raftstore_memory_limit_bytes", "gauge", "The limit of that memory.", memory.LimitBytes);
-        }
+        text.Single("raftstore_memory_used_bytes", "gauge", "Resident memory of the process.", memory.ResidentBytes);
+        text.Single("raftstore_memory_limit_bytes", "gauge", "The memory budget, --max-memory.", memory.LimitBytes);
+        text.Family("raftstore_memory_part_bytes", "gauge", "Where that memory is, roughly.");
+        Array.ForEach(memory.Parts, part => text.Sample("raftstore_memory_part_bytes", $"part=\"{part.Name}\"", part.Bytes));
     }
 
     private static void WritePeers(PrometheusText text, PeerCounters counters)

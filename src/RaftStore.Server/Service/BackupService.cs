@@ -47,7 +47,8 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
             return refused;
         }
 
-        if (await replica.CaptureAsync() is not { } captured)
+        using CapturedState? captured = await replica.CaptureAsync();
+        if (captured is null)
         {
             NodeStatus status = replica.Status;
             return status.Divergence is not null ? Outcomes.Diverged() : status.Loading is not null ? Outcomes.Loading() : Outcomes.ShuttingDown();

@@ -27,6 +27,9 @@ internal static class Outcomes
     public static Problem Loading()
         => new(ProblemType.NotCaughtUp, "This node is loading a snapshot and has no data to serve yet. Ask another node; /v1/status shows the progress.");
 
+    /// <summary>A read lost its versions before it had begun to respond.</summary>
+    public static Problem Of(RevisionCompactedException lost) => new(ProblemType.Compacted, $"{lost.Message} Start again.");
+
     /// <summary>A node that is shutting down takes no new requests.</summary>
     public static Problem ShuttingDown() => new(ProblemType.ShuttingDown, "This node is shutting down. Ask another node.");
 
@@ -51,9 +54,11 @@ internal static class Outcomes
             StoreRevision = result.Revision,
         },
         KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
-            "This touches more keys than one request may (setting rangeKeysMax), or the answer of the transaction is longer than 16 MiB. Do it in parts."),
+            "This touches more keys than the setting rangeKeysMax allows, or needs more of the memory budget than one transaction may take: 16 MiB for the "
+            + "previous values of single keys, and 32 MiB or a sixteenth of the quota for its puts. Do it in parts."),
         KvStatus.QuotaReached => new Problem(ProblemType.QuotaReached,
-            "The store is full or read-only. If it is full, delete keys and compact, or raise the setting quotaBytes. If it is read-only, run "
+            "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and locks take the whole quota: delete some, or raise "
+            + "the setting quotaBytes, or --max-memory of the smallest voter, which the quota follows. If it is read-only, run "
             + "'kvctl settings set readOnly=0'."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,
             "The key or the value is longer than the cluster allows (settings keyBytesMax and valueBytesMax)."),

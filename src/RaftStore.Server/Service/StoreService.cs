@@ -18,9 +18,15 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>Room for the keys of a transaction with the longest value. With it, the command still fits into a log entry.</summary>
     private const int TransactionRoomBytes = 16 << 10;
 
+    private static readonly Problem NotSupportedByAll =
+        new(ProblemType.NotProposed, "Not every member is known to support this yet. Start or upgrade all members, and try again.");
+
     private readonly WatchHub _watches = new(host, maxStalenessMs: 2L * settings.UpperElectionTimeoutMs);
 
     private LeaseRenewals? _renewals;
+
+    /// <summary>The node's memory for responses.</summary>
+    public MemoryLimiter Responses => host.Budget.Responses;
 
     private Replica Replica => host.Replica!;
 
@@ -54,8 +60,31 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             : Outcomes.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, terms);
     }
 
-    /// <summary>Returns the latest state on this node, to continue a read that began at a revision.</summary>
-    public ReadOutcome Continue(ServiceCall call, long revision) => TakeView(call, new ReadTerms(IsStale: true, Revision: revision, Continues: true));
+    /// <summary>False if the caller has lost the permission to read a range, such as in the middle of a long response.</summary>
+    public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
+        || (Permissions.Check(call, rules) is null && rules.RightsOf(call.Caller.Account).MayRead(range));
+
+    /// <summary>Says where the node's memory is.</summary>
+    /// <param name="bodyBytes">Bodies of HTTP requests that are arriving.</param>
+    public MemoryUsage MeasureMemory(long bodyBytes)
+    {
+        MemoryBudget budget = host.Budget;
+        (long usedBytes, long reclaimableBytes) = Replica.StoreMemory;
+        long historyBytes = View is { UsedBytes: > 0 } view ? (long)(usedBytes * Math.Min(1, (double)view.HistoryBytes / view.UsedBytes)) : 0;
+        return new MemoryUsage(Environment.WorkingSet, budget.TotalBytes,
+        [
+            ("state", usedBytes - historyBytes), ("history", historyBytes), ("reclaimable", reclaimableBytes), ("log", Replica.Status.LogMemoryBytes),
+            ("requests", budget.Requests.UsedBytes + bodyBytes), ("responses", budget.Responses.UsedBytes),
+            ("watches", budget.Watches.UsedBytes + _watches.BacklogBytes),
+        ]);
+    }
+
+    /// <summary>Deletes a range, and returns its items as they were. The caller must dispose of the outcome.</summary>
+    public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCall call, KeyRange range)
+    {
+        using KvReader? before = Replica.OpenReader();
+        return WithReader(await WriteAsync(call, new DeleteRangeCommand(range, wantsPrevious: true)), before);
+    }
 
     /// <summary>Sends a command to the cluster and waits for its outcome, or refuses it.</summary>
     /// <param name="command">What to do, with its conditions.</param>
@@ -99,7 +128,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     public bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
         || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.RightsOf(caller.Account));
 
-    /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log.</summary>
+    /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log. The caller
+    /// must dispose of the outcome.</summary>
     /// <param name="isStale">True if such a read need not be linearizable.</param>
     public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false)
     {
@@ -121,17 +151,19 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
-            return Noted(await new PendingChange(ProposeAsync(call, command, transaction.ValueBytes > 0, ResumeOn.ThreadPool), audit: call.Audit));
+            using KvReader? before = Replica.OpenReader();
+            PendingChange written = new(ProposeAsync(call, command, transaction.ValueBytes > 0, ResumeOn.ThreadPool), audit: call.Audit);
+            return Noted(WithReader(await written, before));
         }
 
-        ReadOutcome read = await ReadAsync(call, new ReadTerms(IsStale: isStale));
+        using ReadOutcome read = await ReadAsync(call, new ReadTerms(IsStale: isStale) { ReadsKeys = true });
         if (read.Problem is not null)
         {
             return new ChangeOutcome(default, read.Problem);
         }
 
-        KvResult result = read.View!.Read(transaction);
-        return Noted(new ChangeOutcome(result, Outcomes.OfResult(result)));
+        KvResult result = read.Reader!.Read(transaction);
+        return Noted(WithReader(new ChangeOutcome(result, Outcomes.OfResult(result)), read.Reader));
 
         ChangeOutcome Noted(ChangeOutcome outcome)
         {
@@ -190,6 +222,11 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>Changes the cluster's settings and reads them back.</summary>
     public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCall call, IReadOnlyList<KvSettingChange> changes)
     {
+        if (changes.Any(change => change.Setting.RulesFor(change.Value) > (View?.Rules ?? RulesVersion.V1)))
+        {
+            return ReadOutcome.Refused(NotSupportedByAll);
+        }
+
         if ((await WriteAsync(call, new SettingsCommand(changes))).Problem is { } refused)
         {
             return ReadOutcome.Refused(refused);
@@ -214,8 +251,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (read.View!.Rules < RulesVersion.V2)
         {
-            return new ChangeOutcome(default, new Problem(ProblemType.NotProposed,
-                "Not every member is known to support this yet. Start or upgrade all members, and try again."));
+            return new ChangeOutcome(default, NotSupportedByAll);
         }
 
         // A repeated request makes another command, because the clock has moved. So it bumps again, which does no harm.
@@ -250,6 +286,19 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         return !rights.IsKnown ? Permissions.LoginEnded()
             : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
             : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
+    }
+
+    /// <summary>Adds a reader for the deferred parts of a result.</summary>
+    /// <param name="before">A reader from before the command, which has kept what they need in memory.</param>
+    private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
+    {
+        if (outcome.Problem is not null || !outcome.Result.HasDeferred)
+        {
+            return outcome;
+        }
+
+        return Replica.OpenReader(ReaderKind.Client, before) is { } reader
+            ? outcome with { Reader = reader } : outcome with { Problem = Outcomes.OfResult(outcome.Result.LimitTo(0)) };
     }
 
     private Problem? Check<TCommand>(in TCommand command)
@@ -332,7 +381,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             stalenessMs = freshAsOfMs < 0 ? ReadOutcome.UnknownAge : Math.Max(0, host.Clock.NowMs - freshAsOfMs);
         }
 
-        KvView? view = View;
+        KvReader? reader = terms.ReadsKeys ? Replica.OpenReader() : null;
+        KvView? view = terms.ReadsKeys ? reader?.View : View;
         Problem? problem = terms.IsStale && permissions.CheckCaughtUp() is { } unknown ? unknown
             : terms.MaxStalenessMs is { } maxMs && stalenessMs > maxMs ? TooStale(stalenessMs, maxMs)
             : view is null ? Outcomes.Loading()
@@ -343,9 +393,15 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             AccountRights rights = rules.RightsOf(call.Caller.Account);
             problem = Permissions.Check(call, rules) ?? problem;
             view = view.For(call.Audit?.Telling(rights, view.Revision) ?? rights);
+            reader?.Restrict(view);
         }
 
-        return new ReadOutcome(view, problem) { StalenessMs = stalenessMs };
+        if (problem is not null)
+        {
+            reader?.Dispose();
+        }
+
+        return new ReadOutcome(view, problem) { StalenessMs = stalenessMs, Reader = problem is null ? reader : null };
     }
 
     private static Problem TooStale(long stalenessMs, long maxMs)

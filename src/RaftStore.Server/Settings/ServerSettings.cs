@@ -76,6 +76,9 @@ public sealed record ServerSettings
     /// <summary><c>--quota</c>: the largest store that this node can hold, in bytes; 0 if only the cluster's quota applies.</summary>
     public long QuotaBytes { get; init; }
 
+    /// <summary><c>--max-memory</c>: this node's memory budget, in bytes.</summary>
+    public long MaxMemoryBytes { get; init; } = Limits.MemoryBudget.DefaultBytes;
+
     /// <summary><c>--byte-rate-limit</c>: bytes per second of one client; 0 for no limit.</summary>
     public long ClientBytesPerSecond { get; init; }
 

@@ -78,6 +78,9 @@ internal static class SettingDefinitions
         new("value-limit", "SIZE",
             "The longest value that this node accepts: 1 to 16MiB, in bytes or with KiB or MiB. The cluster has its own limit, the setting valueBytesMax "
             + "(kvctl settings), 1MiB at first. Default: 16MiB."),
+        new("max-memory", "SIZE",
+            "This node's memory for keys, history, log, requests, responses and watches: 128MiB to 1TiB. The cluster's quota follows the voter with the "
+            + "least. Default: three quarters of the container's limit, or DOTNET_GCHeapHardLimit, or the machine's memory."),
         new("quota", "SIZE",
             "The largest store that this node can hold: 16KiB to 1TiB. When it is reached, the whole cluster is read-only until you end that, as in etcd. "
             + "Default: none; only the cluster's setting quotaBytes applies, which accepts puts again as soon as there is room."),

@@ -80,6 +80,7 @@ internal static class SettingsLoader
             SnapshotLogBytes = reader.SizeBytes("snapshot-log-size", 256L << 20, 64L << 10, 1L << 40),
             KeptLogBytes = reader.SizeBytes("kept-log-size", 1L << 30, 0, 1L << 40),
             QuotaBytes = reader.SizeBytes("quota", 0, 16 << 10, 1L << 40),
+            MaxMemoryBytes = reader.SizeBytes("max-memory", 0, 128 << 20, 1L << 40) is > 0 and long memory ? memory : Limits.MemoryBudget.DefaultBytes,
             ClientBytesPerSecond = reader.SizeBytes("byte-rate-limit", 0, 1 << 10, 1 << 30),
             ClientConnectionsMax = reader.Number("client-connection-limit", 0, 1, 1_000_000),
             ClientWatchesMax = reader.Number("client-watch-limit", 0, 1, 1_000_000),

@@ -1,79 +1,103 @@
+using System.Diagnostics;
+using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Server.Limits;
 
 namespace RaftStore.Server.Startup;
 
-/// <summary>Tells the node when memory runs short and when it recovers. A node that is short of memory refuses puts, so that the process does not
-/// run out and die.</summary>
-/// <remarks>It measures the garbage-collected heap, which holds the whole store, not resident memory: freed memory stays resident, so that figure
-/// would not fall after deletions and a compaction. The limit is the collector's own: the container's, <c>DOTNET_GCHeapHardLimit</c>, or the
-/// machine's memory.</remarks>
+/// <summary>Keeps garbage from pushing the process beyond its memory budget, and tells the node if memory runs short all the same. A leader then refuses
+/// puts.</summary>
+/// <remarks>That is the last resort. Usually the quota keeps the store within the budget, but not before rules version 3, and not on a node that is smaller
+/// than the cluster knows.</remarks>
 internal sealed class MemoryMonitor : IDisposable
 {
-    /// <summary>What arrives between two readings must fit into the memory that <see cref="MemoryGauge"/> keeps free.</summary>
-    private const int IntervalMs = 100;
+    private const int IntervalMs = 50;
+
+    /// <summary>After a forced collection, the next one waits this many times as long as that one took.</summary>
+    private const int PauseFactor = 10;
 
     private readonly Replica _replica;
+    private readonly MemoryBudget _budget;
     private readonly ILogger _log;
-    private readonly MemoryGauge _gauge;
     private readonly Lock _gate = new();
     private readonly Timer _timer;
+    private bool _isLow;
+    private long _nextCollectionMs;
+
+    // Resident memory besides the store, and the live heap, after the last forced collection.
+    private long _collectedBytes;
+    private long _liveHeapBytes;
 
     /// <summary>Starts watching.</summary>
-    public MemoryMonitor(Replica replica, ILogger log)
+    public MemoryMonitor(Replica replica, MemoryBudget budget, ILogger log)
     {
-        _replica = replica;
-        _log = log;
-        LimitBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
-        _gauge = new MemoryGauge(LimitBytes);
-        if (UsedBytes >= LimitBytes / 2)
-        {
-            // Loading the store left garbage. It must not count as use: a node that was fine before its restart would refuse puts after it.
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true);
-        }
-
-        _timer = new Timer(_ => Look(), state: null, IntervalMs, IntervalMs);
+        (_replica, _budget, _log) = (replica, budget, log);
+        _timer = new Timer(_ => Check(), state: null, IntervalMs, IntervalMs);
     }
-
-    /// <summary>The heap's limit in bytes, read at startup.</summary>
-    public long LimitBytes { get; }
-
-    /// <summary>Bytes in use now, including garbage not yet collected.</summary>
-    public static long UsedBytes => GC.GetTotalMemory(forceFullCollection: false);
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    private void Look()
+    /// <summary>Whether memory is short. Two thresholds keep that from flapping.</summary>
+    /// <param name="limits">The cluster's settings; null while the node has no state.</param>
+    internal static bool IsLow(MemoryBudget budget, KvLimits? limits, long storeBytes, long liveHeapBytes, bool wasLow)
     {
-        lock (_gate)
-        {
-            bool wasLow = _gauge.IsLow;
-            long usedBytes = UsedBytes;
-            bool shallCollect = _gauge.Look(usedBytes, Environment.TickCount64);
-            if (_gauge.IsLow != wasLow)
-            {
-                _replica.ReportMemory(_gauge.IsLow);
-                Note(usedBytes);
-            }
+        long margin = wasLow ? budget.TotalBytes / 32 : 0;
+        return storeBytes + liveHeapBytes + margin > budget.TotalBytes / 16 * 15
+            || (limits?.EffectiveQuotaBytes > budget.QuotaBytes && storeBytes + margin > budget.QuotaBytes);
+    }
 
-            if (shallCollect)
+    private void Check()
+    {
+        if (!_gate.TryEnter())
+        {
+            return;
+        }
+
+        try
+        {
+            long storeBytes = _replica.StoreMemoryBytes;
+            CollectIfDue(storeBytes);
+            _liveHeapBytes = Math.Min(_liveHeapBytes, GC.GetTotalMemory(forceFullCollection: false));
+            if (IsLow(_budget, _replica.View?.Limits, storeBytes, _liveHeapBytes, _isLow) != _isLow)
             {
-                // A background collection does not cause longer pauses than usual.
-                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+                _isLow = !_isLow;
+                _replica.ReportMemory(_isLow);
+                Log(storeBytes + _liveHeapBytes);
             }
+        }
+        finally
+        {
+            _gate.Exit();
         }
     }
 
-    private void Note(long usedBytes)
+    /// <summary>The collector knows nothing of the store, and would let garbage fill the machine.</summary>
+    private void CollectIfDue(long storeBytes)
+    {
+        long residentBytes = Environment.WorkingSet;
+        _collectedBytes = Math.Min(_collectedBytes, residentBytes - storeBytes);
+        bool hasGrown = residentBytes > _budget.TotalBytes / 4 * 3 && residentBytes - storeBytes > _collectedBytes + (_budget.TotalBytes / 32);
+        if ((hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + 1000)) && Environment.TickCount64 >= _nextCollectionMs)
+        {
+            Stopwatch pause = Stopwatch.StartNew();
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+            _nextCollectionMs = Environment.TickCount64 + (PauseFactor * pause.ElapsedMilliseconds);
+            _collectedBytes = Environment.WorkingSet - _replica.StoreMemoryBytes;
+            _liveHeapBytes = GC.GetTotalMemory(forceFullCollection: false);
+        }
+    }
+
+    private void Log(long usedBytes)
     {
         NodeStatus status = _replica.Status;
-        if (_gauge.IsLow)
+        if (_isLow)
         {
-            StartupLog.MemoryGone(_log, usedBytes, LimitBytes, status.Term, status.AppliedIndex);
+            StartupLog.MemoryGone(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
         }
         else
         {
-            StartupLog.MemoryBack(_log, usedBytes, LimitBytes, status.Term, status.AppliedIndex);
+            StartupLog.MemoryBack(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
         }
     }
 }

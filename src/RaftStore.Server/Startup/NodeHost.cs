@@ -6,6 +6,7 @@ using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Server.Faults;
 using RaftStore.Server.Joining;
+using RaftStore.Server.Limits;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Security;
 using RaftStore.Server.Settings;
@@ -65,6 +66,7 @@ public sealed class NodeHost : IAsyncDisposable
     public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<int, string> onFatal, Action onRemoved)
     {
         _settings = settings;
+        Budget = new MemoryBudget(settings.MaxMemoryBytes);
         _onFatal = onFatal;
         _onRemoved = onRemoved;
         _log = loggers.CreateLogger<NodeHost>();
@@ -119,8 +121,8 @@ public sealed class NodeHost : IAsyncDisposable
     /// <summary>The node, or null while forming.</summary>
     public Replica? Replica => Running?.Replica;
 
-    /// <summary>Watches the process's memory; null while forming.</summary>
-    internal MemoryMonitor? Memory => Running?.Memory;
+    /// <summary>How the node's memory is divided.</summary>
+    internal MemoryBudget Budget { get; }
 
     /// <summary>This node's id; none while forming.</summary>
     public NodeId Id => Running?.Identity.Node ?? NodeId.None;
@@ -274,7 +276,7 @@ public sealed class NodeHost : IAsyncDisposable
             try
             {
                 running = RunningNode.Start(_settings, _files, _directory!, identity, _admission!.FindMoved,
-                    new Surroundings(_network, Clock, Clients, Faults, _log), _progress, Fail, Removed);
+                    new Surroundings(_network, Clock, Clients, Faults, _log, Budget), _progress, Fail, Removed);
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
             {

@@ -3,8 +3,8 @@ using RaftStore.Kv;
 namespace RaftStore.Server.Startup;
 
 /// <summary>How full the store is on this node.</summary>
-/// <param name="UsedBytes">What counts towards the quota.</param>
-/// <param name="LimitBytes">The cluster's quota or the node's own, whichever is lower.</param>
+/// <param name="UsedBytes">What counts towards that quota and does not give way to puts.</param>
+/// <param name="LimitBytes">The cluster's quota or the node's own, whichever is closer to being reached.</param>
 /// <param name="IsReadOnly">True if the cluster refuses every put.</param>
 internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool IsReadOnly)
 {
@@ -19,6 +19,11 @@ internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool I
 
     /// <summary>Measures a state.</summary>
     /// <param name="ownBytes">The node's own quota; 0 for none.</param>
-    public static QuotaUse Of(KvView view, long ownBytes) =>
-        new(view.UsedBytes, Math.Min(view.Limits.QuotaBytes, ownBytes > 0 ? ownBytes : long.MaxValue), view.Limits.IsReadOnly);
+    public static QuotaUse Of(KvView view, long ownBytes)
+    {
+        QuotaUse cluster = new(view.LiveBytes, view.Limits.EffectiveQuotaBytes, view.Limits.IsReadOnly);
+
+        // As in etcd, the node's own quota counts history too.
+        return ownBytes > 0 && ownBytes - view.UsedBytes < cluster.LimitBytes - cluster.UsedBytes ? new(view.UsedBytes, ownBytes, cluster.IsReadOnly) : cluster;
+    }
 }

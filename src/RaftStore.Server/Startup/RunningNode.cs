@@ -5,6 +5,7 @@ using RaftStore.Node.Handshakes;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Server.Faults;
+using RaftStore.Server.Limits;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Settings;
 using RaftStore.Storage;
@@ -20,6 +21,7 @@ internal sealed class RunningNode : IDisposable
     private readonly NodeRuntime _runtime;
     private readonly WriteAheadLog _log;
     private readonly StatusLogger _watch;
+    private readonly MemoryMonitor _memory;
     private readonly OwnAddresses _own;
     private readonly FaultInjector? _faults;
     private readonly string _directory;
@@ -33,7 +35,7 @@ internal sealed class RunningNode : IDisposable
         _runtime = runtime;
         _log = log;
         _watch = new StatusLogger(replica, transport.NameOf, settings, surroundings.Log, onRemoved);
-        Memory = new MemoryMonitor(replica, surroundings.Log);
+        _memory = new MemoryMonitor(replica, surroundings.Budget, surroundings.Log);
         _own = new OwnAddresses(replica, surroundings.Clock, transport.Self, surroundings.Log);
         _faults = surroundings.Faults;
         _directory = settings.DataPath;
@@ -47,9 +49,6 @@ internal sealed class RunningNode : IDisposable
 
     /// <summary>The connections to its peers.</summary>
     public PeerTransport Transport { get; }
-
-    /// <summary>Watches the process's memory.</summary>
-    public MemoryMonitor Memory { get; }
 
     /// <summary>Recovers the node from disk and starts its threads.</summary>
     /// <param name="settings">The server's settings.</param>
@@ -68,9 +67,9 @@ internal sealed class RunningNode : IDisposable
         StartProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
     {
         Stopwatch watch = Stopwatch.StartNew();
-        (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log) = surroundings;
+        (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget) = surroundings;
         RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { KeptBytesMax = settings.KeptLogBytes }, clock.NowMs,
-            NowMicroseconds, progress.Take);
+            NowMicroseconds, progress.Take, budget.LogCacheBytes);
         try
         {
             LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
@@ -79,7 +78,7 @@ internal sealed class RunningNode : IDisposable
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
                 member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);
-            Replica replica = new(MakeOptions(settings, identity), recovered.Start, faults?.Over(transport) ?? transport);
+            Replica replica = new(MakeOptions(settings, identity, budget), recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
             NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients);
             faults?.Drive(runtime);
@@ -114,7 +113,7 @@ internal sealed class RunningNode : IDisposable
     {
         _own.Dispose();
         _watch.Dispose();
-        Memory.Dispose();
+        _memory.Dispose();
         _faults?.Dispose();
         Transport.Dispose();
         _runtime.Dispose();
@@ -133,7 +132,7 @@ internal sealed class RunningNode : IDisposable
             .Distinct(StringComparer.OrdinalIgnoreCase),
     ];
 
-    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity)
+    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget)
     {
         Span<byte> seed = stackalloc byte[sizeof(ulong)];
         RandomNumberGenerator.Fill(seed);
@@ -146,9 +145,14 @@ internal sealed class RunningNode : IDisposable
                 HeartbeatIntervalMs = settings.HeartbeatMs,
                 LowerElectionTimeoutMs = settings.LowerElectionTimeoutMs,
                 UpperElectionTimeoutMs = settings.UpperElectionTimeoutMs,
+                CatchUpBytes = budget.LogCacheBytes,
+                UnappliedBytesMax = budget.UnappliedBytes,
             },
             Cluster = identity.Cluster,
             SnapshotLogBytes = settings.SnapshotLogBytes,
+            InputBytesMax = budget.QueuedBytes,
+            MemoryQuotaBytes = budget.QuotaBytes,
+            MaxStoreBytes = budget.MaxStoreBytes,
         };
     }
 
@@ -178,4 +182,5 @@ internal sealed record PeerNetwork(PeerLimits Limits, PeerSockets Sockets, ILogg
 /// <param name="Clock">Its clock.</param>
 /// <param name="Faults">The fault injector, or null if it is off.</param>
 /// <param name="Log">The node's own log.</param>
-internal sealed record Surroundings(PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log);
+/// <param name="Budget">Its memory.</param>
+internal sealed record Surroundings(PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget);

@@ -10,7 +10,10 @@ namespace RaftStore.Server.Watches;
 internal sealed class WatchGroup(WatchQuery query, long after)
 {
     /// <summary>This many bytes of messages are always kept for a watch that is behind, and at least one message. The hub decides about more.</summary>
-    private const long GuaranteedBytes = 1 << 20;
+    private const long GuaranteedBytes = 64 << 10;
+
+    /// <summary>About how many bytes of messages a watch takes at a time.</summary>
+    private const long ReadBytes = 1 << 20;
 
     /// <summary>The watches that have read every message. It is also the lock for all fields, because an idle watch must be small.</summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
@@ -27,9 +30,6 @@ internal sealed class WatchGroup(WatchQuery query, long after)
 
     /// <summary>The unread bytes that <see cref="Trim"/> would take away, at least.</summary>
     public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
-
-    /// <summary>What a message takes in memory, roughly, in bytes.</summary>
-    public static long SizeOf(WatchMessage message) => message.Bytes + ((long)message.Changes.Count * ChangeFeed.ChangeOverheadBytes);
 
     /// <summary>Counts a new watch.</summary>
     public void Join()
@@ -57,7 +57,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         lock (_caughtUp)
         {
             (_unread ??= []).Add(message);
-            _unreadBytes += SizeOf(message);
+            _unreadBytes += message.MemoryBytes;
             Wake(quietUpTo: message.Revision - 1);
         }
     }
@@ -70,7 +70,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
             int count = 0;
             for (; _unreadBytes > GuaranteedBytes && count < _unread!.Count - 1; count++)
             {
-                _unreadBytes -= SizeOf(_unread[count]);
+                _unreadBytes -= _unread[count].MemoryBytes;
                 _after = _unread[count].Revision;
             }
 
@@ -89,12 +89,13 @@ internal sealed class WatchGroup(WatchQuery query, long after)
 
     /// <summary>Forgets all messages, because some may be missing from now on.</summary>
     /// <param name="revision">The group has every message after this revision.</param>
-    public void Restart(long revision)
+    /// <param name="quietUpTo">A watch that has read every message has missed nothing up to this revision.</param>
+    public void Restart(long revision, long quietUpTo = 0)
     {
         lock (_caughtUp)
         {
             (_unread, _unreadBytes, _after) = (null, 0, revision);
-            Wake(quietUpTo: 0);
+            Wake(quietUpTo);
         }
     }
 
@@ -112,10 +113,10 @@ internal sealed class WatchGroup(WatchQuery query, long after)
             }
 
             ReadOnlySpan<WatchMessage> rest = MessagesAfter(member.Value.Revision);
-            for (long bytes = 0; bytes < GuaranteedBytes && !rest.IsEmpty; rest = rest[1..])
+            for (long bytes = 0; bytes < ReadBytes && !rest.IsEmpty; rest = rest[1..])
             {
                 into.Add(rest[0]);
-                bytes += SizeOf(rest[0]);
+                bytes += rest[0].MemoryBytes;
             }
 
             hasAll = rest.IsEmpty;

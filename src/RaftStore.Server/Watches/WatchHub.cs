@@ -38,6 +38,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>With at most this many watches, a lone revision is handed out on the pump's thread. That saves two thread switches.</summary>
     private const int MaxWatchesOnPump = 64;
 
+    /// <summary>That revision may have this many changes.</summary>
+    private const int MaxChangesOnPump = 8;
+
     /// <summary>Whoever holds it may use the index and the lists below, and let watches join and leave.</summary>
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
@@ -49,11 +52,15 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
 
     /// <summary>How much they may have together, in bytes. So a burst of large values does not send a watch to history, which may be compacted.</summary>
-    private readonly long _maxBacklogBytes = Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 128 << 20);
+    private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
 
     /// <summary>At least what they have.</summary>
     private long _backlogBytes;
     private long _openRevision;
+    private long _openBytes;
+
+    /// <summary>Keeps the changes after <see cref="Seen"/> in memory, so that no compaction overtakes a watch that keeps up.</summary>
+    private KvReader? _unseen;
     private long _seen;
     private int _watches;
     private bool _isFollowing;
@@ -71,6 +78,21 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>The groups have every change up to this revision.</summary>
     public long Seen => Volatile.Read(ref _seen);
 
+    /// <summary>About how many bytes of messages wait for slow watches.</summary>
+    public long BacklogBytes
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _backlogged.Keys.Sum(group => group.ExcessBytes);
+            }
+        }
+    }
+
+    /// <summary>Then its watches read it from history, where they take turns.</summary>
+    private bool IsOpenRevisionTooLarge => _openBytes > host.Budget.Watches.MaxPermitBytes / 2;
+
     /// <summary>Adds a watch.</summary>
     /// <param name="query">What it reports.</param>
     /// <param name="view">The node's latest state.</param>
@@ -82,8 +104,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
             if (!_isFollowing)
             {
                 (_isFollowing, _suspected, _stall) = (true, WatchStall.None, WatchStall.None);
-                host.Replica!.Changes.SetOpen(true);
-                Volatile.Write(ref _seen, Math.Max(_seen, view.Revision));
+                _unseen = host.Replica!.OpenReader(ReaderKind.Node);
+                Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
                 _ = Task.Run(FollowAsync);
             }
 
@@ -144,7 +166,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         {
             await Task.Delay(RetryMs);
         }
-        else if (replica.View?.Revision > Seen + 1 || Volatile.Read(ref _watches) > MaxWatchesOnPump)
+        else if (replica.View?.Revision > Seen + 1 || replica.View?.ChangeCount - _unseen?.View.ChangeCount > MaxChangesOnPump
+            || Volatile.Read(ref _watches) > MaxWatchesOnPump)
         {
             await Task.Yield();
         }
@@ -153,19 +176,16 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         {
             _told.Clear();
             _isFollowing = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
-            if (!_isFollowing)
+            using KvReader? reader = _isFollowing ? replica.OpenReader(ReaderKind.Node, _unseen) : null;
+            if (reader is not null && replica.Status.Divergence is null)
             {
-                replica.Changes.SetOpen(false);
-                return false;
+                Follow(reader);
             }
 
-            if (reason == RefusalReason.None && replica.View is { } view)
-            {
-                Follow(view, replica.Changes);
-            }
-
+            _unseen?.Dispose();
+            _unseen = reader?.View.OpenReader(ReaderKind.Node);
             CheckStall(replica.Status);
-            return true;
+            return _isFollowing;
         }
     }
 
@@ -188,75 +208,81 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
     }
 
-    private void Follow(KvView view, ChangeFeed feed)
+    private void Follow(KvReader reader)
     {
-        (long feedAfter, KvChange[] changes) = feed.Take(view.Revision);
-        if (_seen < feedAfter && _seen + 1 < view.FirstChange)
+        if (_seen + 1 < reader.FirstChange)
         {
             // This node has loaded a snapshot, and the history before that is gone.
             // The groups first: a watch that reads in between must not take the gap for silence.
-            long first = Math.Min(view.FirstChange - 1, feedAfter);
-            _index.ForEach(group => group.Restart(first));
-            Volatile.Write(ref _seen, first);
+            _index.ForEach(group => group.Restart(reader.FirstChange - 1));
+            Volatile.Write(ref _seen, reader.FirstChange - 1);
         }
 
-        if (_seen < feedAfter)
+        if (_seen < reader.View.Revision)
         {
-            foreach (KvItem change in view.ChangesAfter(_seen).TakeWhile(change => change.ModRevision <= feedAfter))
-            {
-                Add(change, view.TryGetReplaced(change, out KvItem previous) ? previous : null);
-            }
+            reader.VisitChanges(_seen, Add);
+            Publish();
+            Volatile.Write(ref _seen, reader.View.Revision);
         }
-
-        foreach (KvChange change in changes)
-        {
-            if (change.Item is var item && item.ModRevision > _seen)
-            {
-                Add(item, change.Previous);
-            }
-        }
-
-        Publish();
-        Volatile.Write(ref _seen, Math.Max(_seen, view.Revision));
     }
 
-    /// <summary>Adds the next change to the messages of its groups.</summary>
-    private void Add(in KvItem change, in KvItem? previous)
+    /// <summary>Adds the next change to the messages of its groups. It is copied at most twice: with and without what it replaced.</summary>
+    private bool Add(in KvChangeSpan change)
     {
-        if (change.ModRevision != _openRevision)
+        if (change.Item.ModRevision != _openRevision)
         {
             Publish();
-            _openRevision = change.ModRevision;
+            (_openRevision, _openBytes) = (change.Item.ModRevision, 0);
         }
 
         _found.Clear();
-        _index.Find(change.Key.Span, _found);
+        _index.Find(change.Item.Key, _found);
+        (WatchedChange? alone, WatchedChange? withPrevious) = (null, null);
         foreach (WatchGroup group in _found)
         {
-            if (!group.Query.Wants(change))
+            if (!group.Query.Wants(change.Item))
             {
                 continue;
             }
 
             if (!_open.TryGetValue(group, out WatchMessage? message))
             {
-                _open.Add(group, message = new WatchMessage(change.ModRevision));
+                _open.Add(group, message = new WatchMessage(_openRevision));
             }
 
-            message.Add(new WatchedChange(change, group.Query.WantsPrevious ? previous : null));
+            if (!IsOpenRevisionTooLarge)
+            {
+                message.Add(group.Query.WantsPrevious ? withPrevious ??= Copy(change, true) : alone ??= Copy(change, false));
+                _openBytes += sizeof(long);
+            }
         }
+
+        return true;
+    }
+
+    private WatchedChange Copy(in KvChangeSpan change, bool withPrevious)
+    {
+        WatchedChange copy = WatchedChange.Copy(change, withPrevious);
+        _openBytes += WatchedChange.MemoryOf(1, copy.Bytes);
+        return copy;
     }
 
     private void Publish()
     {
         foreach ((WatchGroup group, WatchMessage message) in _open)
         {
+            if (IsOpenRevisionTooLarge)
+            {
+                group.Restart(_openRevision, quietUpTo: _openRevision - 1);
+                continue;
+            }
+
             group.Publish(message);
             _told.Add(group);
             if (group.ExcessBytes > 0)
             {
                 _backlogged[group] = true;
-                _backlogBytes += WatchGroup.SizeOf(message);
+                _backlogBytes += message.MemoryBytes;
             }
         }
 

@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
+using RaftStore.Server.Limits;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 
@@ -27,6 +28,9 @@ internal sealed class WatchStream : IDisposable
     private long _handled;
     private long _quietUpTo;
     private bool _isCancelled;
+
+    // For the messages from history that the caller has, or is about to get.
+    private MemoryLimiter.Permit? _permit;
 
     /// <summary>Begins a watch.</summary>
     /// <param name="after">Reports the changes after this revision.</param>
@@ -56,10 +60,14 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Everything up to this revision has been returned by <see cref="ReadAsync"/>.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>How many bytes of keys and values to read from history at a time.</summary>
+    /// <summary>How much memory the messages of one read from history may take, in bytes, unless one revision needs more.</summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
 
-    /// <summary>If history no longer has what comes next: the first revision from which another watch can begin. Otherwise 0.</summary>
+    /// <summary>Watches with the same owner share their part of the memory budget; null for one of its own.</summary>
+    public object? MemoryOwner { get; set; }
+
+    /// <summary>If history no longer has what comes next, or that does not fit into the memory budget: the first revision from which another watch
+    /// can begin. Otherwise 0.</summary>
     public long ResumeAt { get; private set; }
 
     /// <summary>False if it keeps waiting on a node without a leader, as etcd's watches do.</summary>
@@ -79,8 +87,10 @@ internal sealed class WatchStream : IDisposable
     {
         long waitsUntilMs = _host.Clock.NowMs + (long)patience.TotalMilliseconds;
         Volatile.Write(ref _handled, Revision);
-        while (!TryRead(into, out int retryMs))
+        ReleasePermit();
+        while (!TryRead(into, out int retryMs, out long neededBytes))
         {
+            ReleasePermit();
             Volatile.Write(ref _handled, Revision);
             if (Volatile.Read(ref _isCancelled) || cancellationToken.IsCancellationRequested)
             {
@@ -93,7 +103,11 @@ internal sealed class WatchStream : IDisposable
                 return;
             }
 
-            if (retryMs > 0)
+            if (neededBytes > 0)
+            {
+                _permit = await _host.Budget.Watches.AcquireAsync(MemoryOwner ?? this, neededBytes, TimeSpan.FromMilliseconds(leftMs), cancellationToken);
+            }
+            else if (retryMs > 0)
             {
                 _timer.Change(TimeSpan.FromMilliseconds(Math.Min(leftMs, retryMs)), Timeout.InfiniteTimeSpan);
                 using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
@@ -132,6 +146,7 @@ internal sealed class WatchStream : IDisposable
     public void Dispose()
     {
         _hub.Leave(_group, _member);
+        ReleasePermit();
         _timer.Dispose();
         _place.Dispose();
     }
@@ -145,9 +160,12 @@ internal sealed class WatchStream : IDisposable
 
     /// <summary>Reads what there is.</summary>
     /// <param name="retryMs">If there is nothing: how long to wait at most before the next look.</param>
+    /// <param name="neededBytes">If it must read history: the permit to wait for first. Otherwise 0.</param>
     /// <returns>False if there is nothing new.</returns>
-    private bool TryRead(List<WatchMessage> into, out int retryMs)
+    private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
     {
+        neededBytes = 0;
+
         // In this order: what is published in between is found now, or wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
@@ -166,6 +184,7 @@ internal sealed class WatchStream : IDisposable
 
         if (isInGroup)
         {
+            ReleasePermit();
             CheckRights(_host.Replica!.View);
             Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
             return into.Count > 0;
@@ -174,7 +193,8 @@ internal sealed class WatchStream : IDisposable
         // After a long silence, history may no longer reach back to the last read. It does not have to.
         Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
         Replica replica = _host.Replica!;
-        if (replica.View is not { } view || replica.Status.Divergence is not null || Revision > view.Revision)
+        using KvReader? reader = replica.OpenReader();
+        if (reader?.View is not { } view || replica.Status.Divergence is not null || Revision > view.Revision)
         {
             retryMs = WatchHub.RetryMs;
             return false;
@@ -187,9 +207,40 @@ internal sealed class WatchStream : IDisposable
         }
 
         CheckRights(view);
-        Revision = WatchHistory.Read(view, Query, Revision, into, PieceBytes);
         retryMs = 0;
-        return into.Count > 0;
+        return TryReadHistory(reader, into, out neededBytes);
+    }
+
+    private bool TryReadHistory(KvReader reader, List<WatchMessage> into, out long neededBytes)
+    {
+        MemoryLimiter memory = _host.Budget.Watches;
+        neededBytes = Math.Min(PieceBytes, memory.CapacityBytes / 4);
+        _permit ??= memory.TryAcquire(MemoryOwner ?? this, neededBytes);
+        if (_permit is null)
+        {
+            return false;
+        }
+
+        try
+        {
+            (Revision, neededBytes) = WatchHistory.Read(reader, Query, Revision, into, _permit.Bytes);
+        }
+        catch (RevisionCompactedException)
+        {
+            // The next look finds out what is left.
+            into.Clear();
+            neededBytes = 0;
+        }
+
+        _permit.ShrinkTo(into.Sum(message => message.MemoryBytes));
+        ResumeAt = neededBytes > memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
+        return into.Count > 0 || ResumeAt > 0;
+    }
+
+    private void ReleasePermit()
+    {
+        _permit?.Dispose();
+        _permit = null;
     }
 
     /// <summary>Checks the caller's rights again if the rules have changed.</summary>

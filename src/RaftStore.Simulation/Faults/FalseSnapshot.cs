@@ -1,9 +1,10 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
-using RaftStore.Kv.Versions;
 using RaftStore.Raft;
 using RaftStore.Storage;
 
@@ -75,14 +76,15 @@ internal static class FalseSnapshot
         }
 
         content[chosen.ValueOffset] = FalseVersion.Mark;
-        VersionSum sum = default;
+        VersionTotals totals = default;
         foreach (Place place in places)
         {
-            sum.Add(new KeyVersion(place.Key.Span, content.AsSpan(place.ValueOffset, place.ValueBytes), place.Stamp));
+            byte[] keyAndValue = [.. place.Key.Span, .. content.AsSpan(place.ValueOffset, place.ValueBytes)];
+            totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp), replacedBytes: 0);
         }
 
         StateSummary header = SnapshotFormat.ReadHeader(content, out int tables, out _);
-        SnapshotFormat.WriteHeader(content, header with { VersionSum = sum.Value }, tables);
+        SnapshotFormat.WriteHeader(content, header with { VersionSum = totals.HashSum }, tables);
         return new FalseVersion(chosen.KeyText, chosen.Stamp.ModRevision);
     }
 

@@ -1,6 +1,6 @@
 using System.Text;
 using RaftStore.Kv;
-using RaftStore.Kv.Versions;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Node;
 
 namespace RaftStore.Simulation;
@@ -49,9 +49,12 @@ internal sealed class StateForger
             return false;
         }
 
-        VersionedKey found = view.Root.Find(Encoding.ASCII.GetBytes(_false.Key));
-        KeyVersion? version = found.IsPresent ? found.At(_false.ModRevision) : null;
-        return version?.ModRevision == _false.ModRevision && version.Value.Length > 0 && version.Value[0] == FalseVersion.Mark;
+        using StoreLock.Scope scope = view.Versions.Lock.Read();
+        byte[] key = Encoding.ASCII.GetBytes(_false.Key);
+
+        // A version that the state has dropped may still be in memory.
+        return view.Versions.Find(key, ChangeId.EndOf(Math.Max(_false.ModRevision, view.Summary.DroppedRevision))) is { } version
+            && version.ModRevision == _false.ModRevision && version.Value is [FalseVersion.Mark, ..];
     }
 
     /// <summary>Called when a pump has run.</summary>

@@ -59,9 +59,10 @@ internal sealed class BackupRules(World world, RandomStream random)
 
     private void Compare(KvView loaded, long begun)
     {
+        using KvReader reader = loaded.OpenReader();
         foreach (string key in Workload.AllKeys)
         {
-            bool found = loaded.TryGet(Encoding.ASCII.GetBytes(key), loaded.Revision, out KvItem item);
+            bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), loaded.Revision, out KvItem item);
             world.Workload.History.ReadAnswered(key, found ? Encoding.ASCII.GetString(item.Value.Span) : null, found ? item.ModRevision : 0,
                 loaded.Revision, begun);
             world.Workload.Read(loaded, key, loaded.Revision);

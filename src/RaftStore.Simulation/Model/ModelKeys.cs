@@ -7,7 +7,7 @@ namespace RaftStore.Simulation;
 /// <summary>The keys of <see cref="ModelStore"/>, and every change ever made to them.</summary>
 internal sealed class ModelKeys
 {
-    private readonly Dictionary<string, KvItem> _live = [];
+    private readonly SortedDictionary<string, KvItem> _live = new(StringComparer.Ordinal);
 
     // By revision. An empty store is at 1.
     private readonly List<(long TimeMs, List<WatchedChange> Changes)> _revisions = [(0, []), (0, [])];
@@ -18,9 +18,13 @@ internal sealed class ModelKeys
     /// <summary>Cluster time of the current entry.</summary>
     public long NowMs { get; private set; }
 
+    /// <summary>The rules in force. Before version 3, the changes of a revision are ordered by key.</summary>
+    public RulesVersion Rules { get; set; } = RulesVersion.V1;
+
+    /// <summary>In the order of their keys.</summary>
     public IReadOnlyCollection<KvItem> Live => _live.Values;
 
-    /// <summary>The cluster time of a revision, and its changes in the order of their keys.</summary>
+    /// <summary>The cluster time of a revision, and its changes in the order in which watches report them.</summary>
     public (long TimeMs, List<WatchedChange> Changes) this[long revision] => _revisions[(int)revision];
 
     public void BeginEntry(long timeMs) => (NowMs, _hasRevision) = (timeMs, false);
@@ -60,6 +64,9 @@ internal sealed class ModelKeys
     private void Record(KvItem item, KvItem? was)
     {
         _revisions[^1].Changes.Add(new WatchedChange(item, was));
-        _revisions[^1].Changes.Sort((left, right) => left.Item.Key.Span.SequenceCompareTo(right.Item.Key.Span));
+        if (Rules < RulesVersion.V3)
+        {
+            _revisions[^1].Changes.Sort((left, right) => left.Item.Key.Span.SequenceCompareTo(right.Item.Key.Span));
+        }
     }
 }

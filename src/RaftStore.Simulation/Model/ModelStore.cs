@@ -45,7 +45,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
         _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
-        _ when CommandLayout.TryRead(command, out UpgradeRulesCommand _) => Answer(),
+        _ when CommandLayout.TryRead(command, out UpgradeRulesCommand upgrade) => Upgrade(upgrade.Version),
         _ when CommandLayout.TryRead(command, out OnceCommand once) => Once(once),
         _ when CommandLayout.TryRead(command, out FencedCommand fenced)
             => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Answer(KvStatus.FenceFailed),
@@ -53,6 +53,12 @@ internal sealed class ModelStore(ClusterInvariants invariants)
     };
 
     private ModelAnswer Answer(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
+
+    private ModelAnswer Upgrade(RulesVersion rules)
+    {
+        Keys.Rules = rules > Keys.Rules ? rules : Keys.Rules;
+        return Answer();
+    }
 
     private KvStatus? RefusalOf(PutCommand put) => put switch
     {

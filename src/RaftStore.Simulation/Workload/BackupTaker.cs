@@ -69,6 +69,10 @@ internal sealed class BackupTaker
             {
                 Stream(machine, captured);
             }
+            else
+            {
+                captured?.Dispose();
+            }
         }
     }
 
@@ -107,7 +111,7 @@ internal sealed class BackupTaker
     {
         List<byte> bytes = [];
         SnapshotEncoder encoder = new(_world.Cluster, captured.Metadata, more => bytes.AddRange(more));
-        IEnumerator<long> steps = captured.View.WriteSnapshotInSteps(encoder).GetEnumerator();
+        IEnumerator<long> steps = captured.Reader.WriteSnapshotInSteps(encoder).GetEnumerator();
         int life = machine.Life;
         long begun = _begun;
         void Go()
@@ -125,12 +129,15 @@ internal sealed class BackupTaker
             else if (steps.MoveNext())
             {
                 _world.Events.After(_random.Between(1, StepUsMax), Go);
+                return;
             }
             else
             {
                 encoder.Complete();
                 _rules.Check([.. bytes], captured.View, begun);
             }
+
+            captured.Dispose();
         }
 
         Go();

@@ -13,7 +13,8 @@ internal sealed class PastRevisions
     /// <summary>Reads a key at a revision that the view can read, and compares it with all earlier reads.</summary>
     public void Read(KvView view, string key, long revision)
     {
-        bool found = view.TryGet(Encoding.ASCII.GetBytes(key), revision, out KvItem item);
+        using KvReader reader = view.OpenReader();
+        bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), revision, out KvItem item);
         (long, string?) now = found ? (item.ModRevision, Encoding.ASCII.GetString(item.Value.Span)) : (0, null);
         if (FalseVersion.IsFalse(now.Item2))
         {

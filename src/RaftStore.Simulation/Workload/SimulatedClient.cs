@@ -143,7 +143,8 @@ internal sealed class SimulatedClient
                 break;
         }
 
-        bool found = view.TryGet(Encoding.ASCII.GetBytes(request.Key!), revision, out KvItem item);
+        using KvReader reader = view.OpenReader();
+        bool found = reader.TryGet(Encoding.ASCII.GetBytes(request.Key!), revision, out KvItem item);
         NoteRead(request.Key!, found ? item : null, revision);
         if (!IsExcused(found ? item : null))
         {

@@ -87,7 +87,10 @@ internal sealed class SimulatedWatcher
         else
         {
             List<WatchMessage> messages = [];
-            long upTo = WatchHistory.Read(view, _query, _revision, messages, _random.OneIn(4) ? _random.Between(1, 200) : WatchHistory.PieceBytes);
+            using KvReader reader = view.OpenReader();
+            long maxBytes = _random.OneIn(4) ? _random.Between(1, 2000) : WatchHistory.PieceBytes;
+            (long upTo, long neededBytes) = WatchHistory.Read(reader, _query, _revision, messages, maxBytes);
+            upTo = neededBytes > 0 ? WatchHistory.Read(reader, _query, upTo, messages, neededBytes).Revision : upTo;
             ClusterInvariants.Check(upTo > _revision && upTo <= view.Revision, $"{machine.Id} takes a watch from revision {_revision} to {upTo}");
             Compare(machine, view, messages, upTo);
             Saw("watch fell behind and read in pieces", upTo < view.Revision);

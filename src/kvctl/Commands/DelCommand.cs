@@ -17,8 +17,8 @@ internal static class DelCommand
         var prefix = new Option<string?>(
             "--prefix")
         {
-            Description = "Delete every key that begins with this. More than 10,000 keys are deleted in several steps, not "
-            + "atomically.",
+            Description = "Delete every key that begins with this, in one revision. Only more keys than the setting rangeKeysMax allows, if there "
+            + "is one, are deleted in several steps.",
             HelpName = "P"
         };
         var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix };

@@ -18,8 +18,8 @@ internal static class StatusCommand
 
     public static Command Create(GlobalOptions options, CommandIo io)
     {
-        var command = new Command("status", "Shows every member: who leads, who lags, who does not answer. A narrow terminal gets fewer columns; "
-            + "-o json has everything. Exits with 4 if there is no leader.");
+        var command = new Command("status", "Shows every member: who leads, who lags, who does not answer, and where the memory is. A narrow terminal gets "
+            + "fewer columns; -o json has everything. Exits with 4 if there is no leader.");
         CommandRunner.SetAction(command, isWrite: false, options, io, RunAsync);
         return command;
     }
@@ -41,13 +41,14 @@ internal static class StatusCommand
         {
             session.Print(view.Headline + "\n");
             Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view)), Expendable);
+            PrintMemory(session, view);
         }
 
         if (view.Rows.FirstOrDefault(row => row.Status?.Quota is { Alarm: true }) is { } full)
         {
             session.Note(full.Status!.Quota!.ReadOnly
                 ? "the cluster is read-only. If the store is full, make room; then run kvctl settings set readOnly=0"
-                : $"the store has nearly reached its quota on {full.Name}: delete keys and compact, or raise the quota");
+                : $"the store has nearly reached its quota on {full.Name}: delete keys, or raise the quota or --max-memory");
         }
 
         int code = Judge(session, view);
@@ -59,6 +60,21 @@ internal static class StatusCommand
         session.Note($"{ClusterView.Describe(view.Strangers)}. Correct the endpoints"
             + (session.ClusterId is null ? ", or say which cluster you mean with --cluster-id" : ""));
         return code == ExitCode.Ok && session.ClusterId is null ? ExitCode.Usage : code;
+    }
+
+    /// <summary>One line for the member that is closest to its budget. The others hold the same keys.</summary>
+    private static void PrintMemory(Session session, ClusterView view)
+    {
+        if (view.Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })
+            .MaxBy(row => (double)row.Status!.Memory!.UsedBytes / row.Status.Memory.LimitBytes) is not { Status: { Memory: { } memory } status } fullest)
+        {
+            return;
+        }
+
+        string parts = string.Join(", ", memory.Parts!.Select(part => $"{part.Key} {TopCommand.Size(part.Value)}"));
+        string line = $"memory of {fullest.Name}: {TopCommand.Size(memory.UsedBytes)} of {TopCommand.Size(memory.LimitBytes)} ({parts}); "
+            + $"quota: {TopCommand.Size(status.Quota?.UsedBytes)} of {TopCommand.Size(status.Quota?.LimitBytes)}";
+        session.Print(Words.Wrap(line, session.Io.IsOutputTerminal ? session.Io.TerminalWidth() : int.MaxValue) + "\n");
     }
 
     private static int Judge(Session session, ClusterView view)
@@ -148,6 +164,7 @@ internal static class StatusCommand
                 json.WriteString("alarm", quota.ReadOnly ? "read-only" : "nearly-full");
             }
 
+            WriteMemory(json, row.Status?.Memory);
             Json.WriteOptional(json, "version", row.Status?.Version);
             if (row.Status?.StateHash is { Index: > 0, Hash: not null } hash)
             {
@@ -171,6 +188,26 @@ internal static class StatusCommand
 
             json.WriteEndObject();
         }
+    }
+
+    private static void WriteMemory(Utf8JsonWriter json, MemoryUse? memory)
+    {
+        if (memory is null)
+        {
+            return;
+        }
+
+        json.WriteStartObject("memory");
+        json.WriteNumber("usedBytes", memory.UsedBytes);
+        json.WriteNumber("limitBytes", memory.LimitBytes);
+        json.WriteStartObject("parts");
+        foreach ((string name, long bytes) in memory.Parts ?? new Dictionary<string, long>())
+        {
+            json.WriteNumber(name, bytes);
+        }
+
+        json.WriteEndObject();
+        json.WriteEndObject();
     }
 
     private static string Text(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "";

@@ -33,7 +33,7 @@ internal static class TopCommand
         };
         var count = new Option<int?>("--count") { Description = "Stop after this many tables. Default: go on until you press Ctrl-C.", HelpName = "N" };
         var command = new Command("top", "Shows every member's load, and keeps it up to date until you press Ctrl-C: writes per second, how far it is behind "
-            + "the leader, how long its disk takes to sync the log, the memory for its data (the process takes more), keys, and the size of their data.")
+            + "the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data.")
         {
             interval, count,
         };
@@ -129,7 +129,7 @@ internal static class TopCommand
     private static string Milliseconds(long? microseconds) =>
         microseconds is { } some ? string.Create(CultureInfo.InvariantCulture, $"{some / 1000.0:0.0} ms") : "";
 
-    private static string Size(long? bytes)
+    internal static string Size(long? bytes)
     {
         if (bytes is not { } size)
         {

@@ -152,14 +152,13 @@ public sealed class AccessTests
         KvView view = _store.Current.For(_store.Current.Table<AuthView>().RightsOf(Reader));
 
         Assert.True(view.TryGet("a/1"u8, view.Revision, out _));
-        Assert.Single(view.List(KeyRange.Prefix("a/"u8.ToArray()), view.Revision, 10, 1000, reverse: false).Items);
+        Assert.Single(view.List(KeyRange.Prefix("a/"u8.ToArray()), view.Revision).Items);
         Assert.Throws<AccessDeniedException>(() => view.TryGet("b/1"u8, view.Revision, out _));
         Assert.Throws<AccessDeniedException>(() => view.DeletedRevision("b/none"u8, view.Revision));
         Assert.Throws<AccessDeniedException>(() => view.Count(KeyRange.From(default), view.Revision));
         Assert.Throws<AccessDeniedException>(() => view.Answer(new RangeQuery(Bytes.Range("a/", "b")) { CountOnly = true }));
         Assert.Throws<AccessDeniedException>(() => view.ItemsAt(view.Revision));
         Assert.Throws<AccessDeniedException>(() => view.ChangesAfter(view.Revision));
-        Assert.Throws<AccessDeniedException>(() => view.TryGetReplaced(new KvItem("b/1"u8.ToArray(), default, 1, 2, 1, 0), out _));
     }
 
     [Fact]

@@ -31,7 +31,7 @@ public sealed class SeveralCommandTests
         Assert.All(entry.Result.Parts.Append(entry.Result), result => Assert.Equal(3, result.Revision));
         Assert.Equal([KvStatus.Done, KvStatus.Done, KvStatus.ConditionFailed, KvStatus.Done], entry.Result.Parts.Select(part => part.Status));
         Assert.Equal([0, 20, 0, 0], entry.Result.Parts.Select(part => part.Deleted));
-        Assert.Equal(1, state.Freeze().LiveCount);
+        Assert.Equal(1, state.Versions.Index.Root.LiveKeys);
         Assert.Equal(versionsAtOnce < int.MaxValue, calls > 1);
     }
 

@@ -65,7 +65,8 @@ public sealed class ApplyProperties
                 KvStore store = new();
                 foreach (Step step in log)
                 {
-                    KvView before = store.Current;
+                    using KvReader reader = store.OpenReader()!;
+                    KvView before = reader.View;
                     KvResult result = step.ApplyTo(store);
                     if (CommandList.Find(step.Command) is { IsRequest: true })
                     {

@@ -35,6 +35,9 @@ internal sealed record Step(byte[] Command, long ElapsedMs = 0, NodeEvent After 
         }
 
         store.Publish();
+
+        // A node that applies in small slices never reclaims memory, which must make no difference.
+        store.Reclaim(sliceVersions == 1 ? 0 : int.MaxValue, isMemoryShort: true);
         return result;
     }
 }

@@ -48,7 +48,7 @@ public sealed class KvSnapshotTests
         store.Publish();
         Assert.NotEmpty(Write(store.Current));
         KeyRange all = KeyRange.From(default);
-        KvItem item = store.Current.List(all, store.Current.Revision, 10, long.MaxValue, reverse: false)
+        KvItem item = store.Current.List(all, store.Current.Revision, 10, reverse: false)
             .Items.Single(item => Encoding.UTF8.GetString(item.Key.Span) == key);
         Memory<byte> bytes = MemoryMarshal.AsMemory(item.Value.IsEmpty ? item.Key : item.Value);
         ref byte last = ref bytes.Span[^1];

@@ -34,8 +34,8 @@ internal sealed class NaiveStore(KvLimits limits)
         : Revision - oldest.ModRevision >= limits.HistoryRevisionsMin ? HistoryWait.Time
         : HistoryWait.Nothing;
 
-    private long HistoryBytes =>
-        Retained().Where(version => LiveAt(version.Key, Revision) != version).Sum(version => (long)version.StoredBytes + KvLimits.VersionOverheadBytes);
+    internal long HistoryBytes =>
+        Retained().Where(version => LiveAt(version.Key, Revision) != version).Sum(version => (long)version.StoredBytes + 128);
 
     /// <summary>The versions that must still exist: everything after the dropped revision, and each key's version at that revision.</summary>
     internal IEnumerable<NaiveVersion> Retained() =>

@@ -29,6 +29,6 @@ internal static class SnapshotBytes
         }
 
         static IEnumerable<string> Items(KvView view, long revision) =>
-            view.List(KeyRange.From(default), revision, int.MaxValue, long.MaxValue, reverse: false).Items.Select(Bytes.Describe);
+            view.List(KeyRange.From(default), revision, int.MaxValue, reverse: false).Items.Select(Bytes.Describe);
     }
 }

@@ -58,7 +58,7 @@ public sealed class TransactionTests
         success.Read(new RangeQuery(Bytes.Range("a", null)) { Revision = revision });
 
         Assert.Equal(expected, Do(new KvTransaction([], success, new KvOperations())).Status);
-        Assert.Equal(["a=2"], _store.Current.List(KeyRange.From(default), 3, 10, 1000, reverse: false).Items.Select(item =>
+        Assert.Equal(["a=2"], _store.Current.List(KeyRange.From(default), 3).Items.Select(item =>
             $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}"));
     }
 

@@ -27,9 +27,12 @@ internal static class Corruption
     /// <summary>Flips a bit in the first key's value in memory, without updating any hash.</summary>
     public static void FlipBit(TestNode node)
     {
-        KvView view = node.Replica.View!;
-        KvItem item = view.List(KeyRange.From(default), view.Revision, 1, long.MaxValue, reverse: false).Items[0];
-        MemoryMarshal.AsMemory(item.Value).Span[^1] ^= 0x20;
+        using KvReader reader = node.Replica.OpenReader()!;
+        reader.Read(new RangeQuery(KeyRange.From(default)) { Limit = 1 }).Visit((in KvItemSpan item) =>
+        {
+            MemoryMarshal.GetReference(item.Value[^1..]) ^= 0x20;
+            return true;
+        });
     }
 
     /// <summary>Flips a bit in the last value of a snapshot file, and corrects the file's checksums.</summary>

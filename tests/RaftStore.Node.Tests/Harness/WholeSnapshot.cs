@@ -12,10 +12,10 @@ internal static class WholeSnapshot
     /// <summary>A node's current state as a snapshot message.</summary>
     public static InstallSnapshot Of(TestCluster cluster, TestNode node)
     {
-        CapturedState captured = cluster.Await(node.Replica.CaptureAsync())!;
+        using CapturedState captured = cluster.Await(node.Replica.CaptureAsync())!;
         SnapshotStore store = SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId);
         using SnapshotFileWriter writer = store.Create(captured.Metadata);
-        captured.View.WriteSnapshot(writer);
+        captured.Reader.WriteSnapshot(writer);
         SnapshotFile file = writer.Commit();
         byte[] bytes = new byte[file.Metadata.LengthBytes];
         Assert.Equal(bytes.Length, store.ReadRaw(file, 0, bytes));

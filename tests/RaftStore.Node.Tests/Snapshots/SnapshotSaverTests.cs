@@ -21,7 +21,7 @@ public sealed class SnapshotSaverTests
             cluster.Await(cluster.Write(node, $"k{i}", new string('x', 100_000)));
         }
 
-        KvView view = node.Replica.View!;
+        KvReader reader = node.Replica.OpenReader()!;
         SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.Founders, LengthBytes: 0);
         long nowMs = 1000;
         int waits = 0;
@@ -34,7 +34,7 @@ public sealed class SnapshotSaverTests
             },
         };
 
-        Assert.NotNull(saver.Save(new SaveOrder(view, metadata, new SnapshotRoom(0, 0)), nowMs));
+        Assert.NotNull(saver.Save(new SaveOrder(reader, metadata, new SnapshotRoom(0, 0)), nowMs));
 
         Assert.InRange(nowMs, 1900, 2100);
         Assert.InRange(waits, 10, 50);

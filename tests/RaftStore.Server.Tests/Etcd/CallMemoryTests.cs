@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
 using RaftStore.Server.Etcd;
+using RaftStore.Server.Limits;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Etcd;
@@ -14,40 +15,28 @@ public sealed class CallMemoryTests
 {
     private const int Limit = 100_000;
 
-    [Fact]
-    public void Answers_BeyondTheLimit_AreRefusedUntilOthersAreRead()
-    {
-        CallMemory memory = new(Limit);
-        Request first = new();
-        Request second = new();
-        memory.Count(first.Context, Answer(60_000));
-
-        Assert.Equal(StatusCode.ResourceExhausted, Assert.Throws<RpcException>(() => memory.Count(second.Context, Answer(60_000))).StatusCode);
-        memory.Count(second.Context, Answer(1000));
-        first.End();
-        memory.Count(second.Context, Answer(60_000));
-    }
-
     // Defect: these were not counted, and 120 requests for a lease's keys ran a node out of memory.
     [Fact]
-    public void Response_KeysOfALeaseOrAPreviousValue_IsCounted()
+    public async Task Responses_BeyondTheLimit_AreRefusedUntilOthersAreRead()
     {
-        CallMemory memory = new(Limit);
-        memory.Count(new Request().Context, Answer(60_000));
-        PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[60_000] } };
-
-        Assert.Throws<RpcException>(() => memory.Count(new Request().Context, new LeaseTimeToLiveResponse { Keys = [new byte[60_000]] }));
-        Assert.Throws<RpcException>(() => memory.Count(new Request().Context, put));
-        Assert.Throws<RpcException>(() => memory.Count(new Request().Context, new TxnResponse { Responses = [new ResponseOp { ResponsePut = put }] }));
+        CallMemory memory = new(new MemoryBudget(16 * 3 * Limit));
+        PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[70_000] } };
+        object[] responses =
+            [Answer(70_000), put, new LeaseTimeToLiveResponse { Keys = [new byte[70_000]] }, new TxnResponse { Responses = [new() { ResponsePut = put }] }];
+        foreach (object response in responses)
+        {
+            Request first = new();
+            Assert.True(await memory.HoldAsync(first.Context, response, isJson: false));
+            await Assert.ThrowsAsync<RpcException>(async () => await memory.HoldAsync(new Request().Context, response, isJson: false));
+            Assert.False(await memory.HoldAsync(new Request().Context, Answer(1000), isJson: false));
+            first.End();
+        }
     }
-
-    [Fact]
-    public void Answer_LongerThanTheLimit_IsGivenIfItIsAlone() => new CallMemory(Limit).Count(new Request().Context, Answer(2 * Limit));
 
     [Fact]
     public async Task Requests_ThatNeverArriveWhole_LeaveRoomForOthers()
     {
-        CallMemory memory = new(Limit);
+        CallMemory memory = new(new MemoryBudget(8 * Limit));
         Request slow = new(new byte[90_000]);
         memory.Watch(slow.Context);
         await slow.Context.Request.BodyReader.ReadAsync();

@@ -77,8 +77,8 @@ public sealed class ListCursorTests
     {
         byte[] last = [5];
 
-        Assert.Equal(new byte[] { 5, 0 }, ListCursor.RestAfter(Range, last, reverse: false).Start.ToArray());
-        Assert.Equal(new byte[] { 9 }, ListCursor.RestAfter(Range, last, reverse: false).End!.Value.ToArray());
-        Assert.Equal(last, ListCursor.RestAfter(Range, last, reverse: true).End!.Value.ToArray());
+        Assert.Equal(new byte[] { 5, 0 }, new ListCursor(1, 0, last).Rest(Range, reverse: false).Start.ToArray());
+        Assert.Equal(new byte[] { 9 }, new ListCursor(1, 0, last).Rest(Range, reverse: false).End!.Value.ToArray());
+        Assert.Equal(last, new ListCursor(1, 0, last).Rest(Range, reverse: true).End!.Value.ToArray());
     }
 }

@@ -71,11 +71,4 @@ public sealed class StoreServiceTests(OneNode node)
         Assert.Equal(ProblemType.Timeout, read.Problem?.Type);
         Assert.True(NowMs >= brief.DeadlineMs);
     }
-
-    [Fact]
-    public void Continue_RevisionGone_SaysSo()
-    {
-        Assert.Null(_store.Continue(Call, _store.Continue(Call, 0).View!.Revision).Problem);
-        Assert.Equal(ProblemType.NotCaughtUp, _store.Continue(Call, long.MaxValue).Problem?.Type);
-    }
 }

@@ -13,9 +13,10 @@ internal static class EtcdDatabase
 {
     /// <summary>Writes the file while it is enumerated, one key per step, so that the caller can wait for the receiver between steps.</summary>
     /// <returns>For each step, the pages written so far.</returns>
-    public static IEnumerable<long> WriteInSteps(KvView view, IBufferWriter<byte> target)
+    public static IEnumerable<long> WriteInSteps(KvReader reader, IBufferWriter<byte> target)
     {
-        (string, IEnumerable<Row>)[] buckets = [("key", Keys(view.ItemsByRevision())), ("lease", Leases(view)), ("meta", Compaction(view.Revision))];
+        KvView view = reader.View;
+        (string, IEnumerable<Row>)[] buckets = [("key", Keys(reader.ItemsByRevision())), ("lease", Leases(view)), ("meta", Compaction(view.Revision))];
 
         // The file begins with its length, and we cannot go back in a stream. So a first run only counts the pages.
         ArrayBufferWriter<byte> discarded = new();

@@ -29,10 +29,10 @@ internal sealed class SnapshotCall(NodeHost host, BackupService backups)
         using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, captured.Dropped);
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         ArrayBufferWriter<byte> piece = new(2 * BlobBytes);
-        await SendStepsAsync(EtcdDatabase.WriteInSteps(captured.View, piece));
+        await SendStepsAsync(EtcdDatabase.WriteInSteps(captured.Reader, piece));
 
         using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => piece.Write(bytes));
-        await SendStepsAsync(captured.View.WriteSnapshotInSteps(encoder));
+        await SendStepsAsync(captured.Reader.WriteSnapshotInSteps(encoder));
         encoder.Complete();
         piece.Write(EmbeddedSnapshot.PaddingAfter(encoder.LengthBytes));
         await SendPieceAsync();

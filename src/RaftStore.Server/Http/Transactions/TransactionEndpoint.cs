@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftStore.Kv;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;
 
@@ -27,17 +28,41 @@ internal sealed class TransactionEndpoint(StoreService store, BodyReader bodies,
             return refusedBefore;
         }
 
-        ChangeOutcome outcome = await store.TransactAsync(request.Call, transaction!.Transaction);
-        if (outcome.Problem is { } refused)
+        using ChangeOutcome outcome = await store.TransactAsync(request.Call, transaction!.Transaction);
+        if ((outcome.Problem ?? await HoldMemoryAsync(context, outcome, transaction.Transaction.OnlyReads)) is { } refused)
         {
             return refused;
         }
 
         common.Apply(context.Response, outcome.Result.Revision);
         context.Response.ContentType = MediaTypes.Json;
-        TransactionWriter writer = new(context.Response.BodyWriter, isUtf8);
+        TransactionWriter writer = new(context.Response.BodyWriter, isUtf8, outcome.Reader);
         await writer.WriteAsync(transaction, outcome.Result, explains);
         return null;
+    }
+
+    /// <summary>The longest item of a result's deferred reads, in bytes.</summary>
+    private static int LongestItem(KvResult result, KvReader reader)
+        => result.Deferred is { } query ? reader.Read(query).Measure().LongestBytes : result.Parts.Select(part => LongestItem(part, reader)).Append(0).Max();
+
+    /// <summary>Makes sure that the response can be written, before it begins.</summary>
+    private async ValueTask<Problem?> HoldMemoryAsync(HttpContext context, ChangeOutcome outcome, bool onlyReads)
+    {
+        Problem? problem;
+        try
+        {
+            long heldBytes = outcome.Result.EncodedBytes;
+            problem = heldBytes > ResponseMemory.ChunkBytes ? store.Responses.Hold(context, heldBytes) : null;
+            problem ??= outcome.Reader is { } reader
+                ? await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(LongestItem(outcome.Result, reader))) : null;
+        }
+        catch (RevisionCompactedException lost)
+        {
+            problem = Outcomes.Of(lost);
+        }
+
+        // A plain refusal would tell the client that nothing was written.
+        return problem is null || onlyReads ? problem : Outcomes.OfResult(outcome.Result.LimitTo(0));
     }
 
     private static Problem? Parse(ReadOnlyMemory<byte> body, out TransactionRequest? transaction, out bool isUtf8)

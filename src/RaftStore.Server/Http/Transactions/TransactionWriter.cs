@@ -7,7 +7,8 @@ namespace RaftStore.Server.Http.Transactions;
 /// <summary>Writes the answer to a transaction as JSON. One answer.</summary>
 /// <param name="writer">The response's body.</param>
 /// <param name="isUtf8">True to write keys and values as plain strings, if they are valid UTF-8.</param>
-internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8)
+/// <param name="reader">Reads the deferred parts of the result; null if it has none.</param>
+internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader? reader)
 {
     /// <summary>Writes the whole answer.</summary>
     /// <param name="explains">True to say which comparison did not hold.</param>
@@ -49,6 +50,7 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8)
 
     private async ValueTask<bool> WriteOperationAsync(RequestedOperation operation, KvResult result, bool explains)
     {
+        RangeCursor? cursor = result.Deferred is { } query ? reader!.Read(query) : null;
         switch (operation.Kind)
         {
             case OperationKind.Put:
@@ -72,8 +74,7 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8)
                 {
                     writer.Write(",\"prev\":"u8);
 
-                    // If one key was deleted, the result itself holds the previous item. For a range, its parts do.
-                    if (!await WriteItemsAsync(result.Previous is null ? result.Parts : [result]))
+                    if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
                     {
                         return false;
                     }
@@ -83,12 +84,12 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8)
                 return true;
             case OperationKind.Get:
                 writer.Write("\"get\":{\"items\":"u8);
-                if (!await WriteItemsAsync(result.Parts))
+                if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
                 {
                     return false;
                 }
 
-                writer.Write(result.Parts.Count < result.Deleted ? ",\"more\":true}"u8 : "}"u8);
+                writer.Write(cursor?.More ?? result.Parts.Count < result.Deleted ? ",\"more\":true}"u8 : "}"u8);
                 return true;
             default:
                 writer.Write("\"txn\":"u8);
@@ -96,17 +97,16 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8)
         }
     }
 
-    private async ValueTask<bool> WriteItemsAsync(IReadOnlyList<KvResult> parts)
+    /// <summary>If one key was deleted, the result itself holds the previous item. For a range, its parts do.</summary>
+    private static IEnumerable<KvItem> ItemsOf(KvResult result) => result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
+
+    private async ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items)
     {
         writer.Write("["u8);
-        for (int i = 0; i < parts.Count; i++)
+        foreach ((int i, KvItem item) in items.Index())
         {
-            if (i > 0)
-            {
-                writer.Write(","u8);
-            }
-
-            if (!await WriteItemOrNullAsync(parts[i].Previous))
+            writer.Write(i == 0 ? ""u8 : ","u8);
+            if (!await WriteItemOrNullAsync(item))
             {
                 return false;
             }

@@ -1,0 +1,63 @@
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Kv;
+
+/// <summary>How much of its ranges one result may hold itself. Every node computes the result, and it may be forwarded or remembered. So a larger range is only
+/// named (<see cref="KvResult.Deferred"/>), and the node that responds reads it from its own history.</summary>
+/// <param name="Keys">How many live keys may be looked at.</param>
+/// <param name="Bytes">How many bytes the items may take in the result.</param>
+internal record struct InlineBudget(long Keys, long Bytes)
+{
+    /// <summary>A fraction of a millisecond, and the longest value of a new cluster.</summary>
+    internal static readonly InlineBudget Default = new(1000, 2 << 20);
+
+    /// <summary>Before rules version 3, which refuse what is too large.</summary>
+    internal static readonly InlineBudget Unlimited = new(long.MaxValue, long.MaxValue);
+
+    /// <summary>Reads a range, and takes its cost from the budget. The decision depends only on the replicated state.</summary>
+    /// <param name="asOf">The present state.</param>
+    /// <param name="last">Its last change, which a deferred read must name.</param>
+    /// <returns>A result as <see cref="ReadRangeCommand"/> describes it.</returns>
+    internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
+    {
+        long revision = last.Revision;
+        RangeCursor cursor = new(store, query, asOf);
+        bool isUnlimited = this == Unlimited;
+
+        // The cost of an older revision is not known without reading it.
+        long count = query.Revision == 0 || isUnlimited ? cursor.Count() : long.MaxValue;
+        bool isInOrder = query is { Order: ItemOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
+        long keys = isInOrder && query.CountOnly ? 0 : isInOrder && query.Limit > 0 ? Math.Min(count, query.Limit + 1L) : count;
+        if (!isUnlimited && !TryTake(keys, cursor))
+        {
+            ChangeId then = query.Revision == 0 ? last : ChangeId.EndOf(query.Revision);
+            return new KvResult(KvStatus.Done, revision, 0, 0, null) { Deferred = query with { Revision = then.Revision, LastOrdinal = then.Ordinal } };
+        }
+
+        List<KvResult> items = [];
+        cursor.Visit((in KvItemSpan item) =>
+        {
+            items.Add(new KvResult(KvStatus.Done, revision, 0, 0, item.ToItem()));
+            return true;
+        });
+        return new KvResult(KvStatus.Done, revision, cursor.More ? 1 : 0, count, null) { Parts = items };
+    }
+
+    private bool TryTake(long keys, RangeCursor cursor)
+    {
+        if (keys > Keys)
+        {
+            return false;
+        }
+
+        Keys -= keys;
+        long bytes = cursor.MeasureSorting() is var sorting && sorting > Bytes ? sorting : Math.Max(sorting, cursor.MeasureResult(Bytes));
+        if (bytes > Bytes)
+        {
+            return false;
+        }
+
+        Bytes -= bytes;
+        return true;
+    }
+}

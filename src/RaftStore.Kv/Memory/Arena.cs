@@ -1,0 +1,174 @@
+using System.Buffers.Binary;
+
+namespace RaftStore.Kv.Memory;
+
+/// <summary>Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.</summary>
+/// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are free. To empty a sparse one, the owner
+/// moves the records that <see cref="NextToMove"/> names. So the waste is bounded however the lengths of records change.
+/// <para>A record is an i32 length, inverted once it is free, and that many bytes. Its address is the segment's number and the offset in it.</para></remarks>
+/// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record of more than an eighth gets its own.</param>
+internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDisposable
+{
+    internal const int DefaultSegmentBytes = 1 << OffsetBits;
+
+    /// <summary>Fills a freed record, so that a stale span cannot pass for data.</summary>
+    internal const byte Poison = 0xDD;
+
+    private const int OffsetBits = 21;
+    private const int HeaderBytes = sizeof(int);
+
+    private readonly List<Segment?> _segments = [];
+    private readonly Stack<int> _freeNumbers = new();
+
+    // Moved records are old and likely to stay. Kept apart from new ones, they need not be moved again soon.
+    private Segment? _headForNew;
+    private Segment? _headForMoved;
+    private Segment? _emptying;
+    private int _emptyingOffset;
+
+    /// <summary>Bytes written to the current segments, freed records included: about what is resident.</summary>
+    internal long UsedBytes { get; private set; }
+
+    /// <summary>Bytes of the records that are not free.</summary>
+    internal long LiveBytes { get; private set; }
+
+    /// <summary>The record at an address; valid until it is freed or moved.</summary>
+    /// <exception cref="KvInvariantException">There is none.</exception>
+    internal Span<byte> this[long address]
+    {
+        get
+        {
+            Segment? segment = _segments[(int)(address >> OffsetBits)];
+            KvInvariant.Check(segment is not null, "a record was read after its segment was freed");
+            Span<byte> rest = segment.Memory.Bytes[(int)(address & (DefaultSegmentBytes - 1))..];
+            int length = BinaryPrimitives.ReadInt32LittleEndian(rest);
+            KvInvariant.Check(length >= 0, "a record was read after it was freed");
+            return rest.Slice(HeaderBytes, length);
+        }
+    }
+
+    /// <summary>Adds a record, which the caller then fills.</summary>
+    /// <returns>Its address, below 2^43.</returns>
+    internal long Allocate(int length) => Allocate(length, ref _headForNew);
+
+    /// <summary>Frees a record.</summary>
+    internal void Free(long address)
+    {
+        Span<byte> record = this[address];
+        Segment segment = _segments[(int)(address >> OffsetBits)]!;
+        segment.LiveBytes -= HeaderBytes + record.Length;
+        LiveBytes -= HeaderBytes + record.Length;
+        if (!TryRelease(segment))
+        {
+            record.Fill(Poison);
+            BinaryPrimitives.WriteInt32LittleEndian(segment.Memory.Bytes[(int)(address & (DefaultSegmentBytes - 1))..], ~record.Length);
+        }
+    }
+
+    /// <summary>True if freed records take more than this share of the live ones, besides a few segments.</summary>
+    /// <param name="divisor">The share is one in this many.</param>
+    internal bool IsFragmented(int divisor) => _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
+
+    /// <summary>The next live record of the sparsest segment. Only while <see cref="IsFragmented"/>.</summary>
+    internal long NextToMove()
+    {
+        if (_emptying is null)
+        {
+            _emptying = _segments.Where(segment => segment is not null && !IsHead(segment)).MaxBy(segment => segment!.UsedBytes - segment.LiveBytes)!;
+            _emptyingOffset = 0;
+        }
+
+        while (BinaryPrimitives.ReadInt32LittleEndian(_emptying.Memory.Bytes[_emptyingOffset..]) is < 0 and int freed)
+        {
+            _emptyingOffset += HeaderBytes + ~freed;
+        }
+
+        return _emptying.AddressOf(_emptyingOffset);
+    }
+
+    /// <summary>Moves a record.</summary>
+    /// <returns>Its new address.</returns>
+    internal long Move(long address)
+    {
+        long moved = Allocate(this[address].Length, ref _headForMoved);
+        this[address].CopyTo(this[moved]);
+        Free(address);
+        return moved;
+    }
+
+    /// <summary>Frees all records.</summary>
+    public void Dispose()
+    {
+        _segments.ForEach(segment => segment?.Memory.Dispose());
+        _segments.Clear();
+        (UsedBytes, LiveBytes, _emptying) = (0, 0, null);
+    }
+
+    private long Allocate(int length, ref Segment? head)
+    {
+        int bytes = HeaderBytes + length;
+        Segment? segment = head;
+        if (bytes > segmentBytes / 8)
+        {
+            segment = AddSegment(bytes);
+        }
+        else if (segment is null || segment.UsedBytes + bytes > segmentBytes)
+        {
+            Segment? full = segment;
+            head = segment = AddSegment(segmentBytes);
+            if (full is not null && !TryRelease(full))
+            {
+                segment.Memory.PreferHugePages();
+            }
+        }
+
+        long address = segment.AddressOf(segment.UsedBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(segment.Memory.Bytes[segment.UsedBytes..], length);
+        segment.UsedBytes += bytes;
+        segment.LiveBytes += bytes;
+        UsedBytes += bytes;
+        LiveBytes += bytes;
+        return address;
+    }
+
+    private Segment AddSegment(int bytes)
+    {
+        if (!_freeNumbers.TryPop(out int number))
+        {
+            number = _segments.Count;
+            _segments.Add(null);
+        }
+
+        return _segments[number] = new Segment(number, new NativeSegment(bytes));
+    }
+
+    private bool IsHead(Segment segment) => segment == _headForNew || segment == _headForMoved;
+
+    private bool TryRelease(Segment segment)
+    {
+        if (segment.LiveBytes > 0 || IsHead(segment))
+        {
+            return false;
+        }
+
+        _emptying = _emptying == segment ? null : _emptying;
+        _segments[segment.Number] = null;
+        _freeNumbers.Push(segment.Number);
+        UsedBytes -= segment.UsedBytes;
+        segment.Memory.Dispose();
+        return true;
+    }
+
+    private sealed class Segment(int number, NativeSegment memory)
+    {
+        internal int Number => number;
+
+        internal NativeSegment Memory => memory;
+
+        internal int UsedBytes { get; set; }
+
+        internal int LiveBytes { get; set; }
+
+        internal long AddressOf(int offset) => ((long)number << OffsetBits) + offset;
+    }
+}

@@ -1,0 +1,74 @@
+using System.Runtime.InteropServices;
+
+namespace RaftStore.Kv.Memory;
+
+/// <summary>A block of memory outside the garbage-collected heap. It is the state machine's only unsafe code: every access is checked against the block's
+/// bounds, and a disposed block has none.</summary>
+/// <remarks>On Linux it is an anonymous mapping, because <c>munmap</c> gives memory back at once, and <c>free</c> may keep it. A page becomes resident when
+/// it is first written.</remarks>
+internal sealed unsafe partial class NativeSegment : IDisposable
+{
+    private const int ReadWrite = 0x1 | 0x2;
+    private const int PrivateAnonymous = 0x02 | 0x20;
+    private const int HugePages = 14;
+
+    private byte* _start;
+
+    /// <summary>Allocates a block with unspecified contents.</summary>
+    /// <exception cref="InsufficientMemoryException">The operating system refuses.</exception>
+    internal NativeSegment(int length)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(length);
+        nint start = OperatingSystem.IsLinux() ? Map(0, (nuint)length, ReadWrite, PrivateAnonymous, -1, 0) : (nint)NativeMemory.Alloc((nuint)length);
+        if (start == -1)
+        {
+            throw new InsufficientMemoryException(
+                FormattableString.Invariant($"The system refused {length} bytes for the store. Check its memory, and the limit vm.max_map_count."));
+        }
+
+        _start = (byte*)start;
+        Length = length;
+    }
+
+    ~NativeSegment() => Free();
+
+    /// <summary>Its size in bytes; 0 once it is disposed.</summary>
+    internal int Length { get; private set; }
+
+    /// <summary>Its bytes. The span must not be used after <see cref="Dispose"/>.</summary>
+    internal Span<byte> Bytes => new(_start, Length);
+
+    /// <summary>Asks Linux for transparent huge pages. They save page faults and TLB misses, and make the whole block resident at once.</summary>
+    internal void PreferHugePages() => _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)Length, HugePages) : 0;
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        Free();
+        GC.SuppressFinalize(this);
+    }
+
+    [LibraryImport("libc", EntryPoint = "mmap")]
+    private static partial nint Map(nint address, nuint length, int protection, int flags, int file, nint offset);
+
+    [LibraryImport("libc", EntryPoint = "munmap")]
+    private static partial int Unmap(byte* address, nuint length);
+
+    [LibraryImport("libc", EntryPoint = "madvise")]
+    private static partial int Advise(byte* address, nuint length, int advice);
+
+    private void Free()
+    {
+        if (Length > 0 && OperatingSystem.IsLinux())
+        {
+            _ = Unmap(_start, (nuint)Length);
+        }
+        else
+        {
+            NativeMemory.Free(_start);
+        }
+
+        _start = null;
+        Length = 0;
+    }
+}

@@ -1,0 +1,41 @@
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>The addresses of the versions in history, in the order of their changes. An event keeps its position for as long as the log has it. Not
+/// thread-safe.</summary>
+/// <remarks>It grows in chunks, because doubling an array of millions of events would stop the applying thread.</remarks>
+internal sealed class EventLog
+{
+    private const int ChunkEvents = 1024;
+
+    private readonly List<long[]> _chunks = [];
+
+    /// <summary>The position of the oldest event.</summary>
+    internal long Start { get; private set; }
+
+    /// <summary>The position of the next event.</summary>
+    internal long End { get; private set; }
+
+    /// <summary>What it takes in memory, in bytes.</summary>
+    internal long MemoryBytes => (long)_chunks.Count * ChunkEvents * sizeof(long);
+
+    /// <summary>The event at a position from <see cref="Start"/> to before <see cref="End"/>.</summary>
+    internal ref long this[long position] => ref _chunks[(int)((position / ChunkEvents) - (Start / ChunkEvents))][position % ChunkEvents];
+
+    internal void Append(long address)
+    {
+        if (End % ChunkEvents == 0)
+        {
+            _chunks.Add(new long[ChunkEvents]);
+        }
+
+        this[End++] = address;
+    }
+
+    internal void RemoveFirst()
+    {
+        if (++Start % ChunkEvents == 0)
+        {
+            _chunks.RemoveAt(0);
+        }
+    }
+}

@@ -1,0 +1,181 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Where a version stands among those of its key.</summary>
+internal enum SlotState
+{
+    /// <summary>It is the newest, and a tombstone.</summary>
+    Deleted,
+
+    /// <summary>It is the newest, and the key exists.</summary>
+    Live,
+
+    /// <summary>A newer one follows.</summary>
+    Superseded,
+}
+
+/// <summary>An entry of the index: the address of a version, and its state.</summary>
+internal readonly struct Slot(long address, SlotState state)
+{
+    private readonly long _bits = (address << 2) | (long)state;
+
+    internal long Address => _bits >> 2;
+
+    internal SlotState State => (SlotState)(_bits & 3);
+
+    /// <summary>1 if it is live, otherwise 0.</summary>
+    internal int LiveCount => (int)(_bits & (long)SlotState.Live);
+}
+
+/// <summary>A node of <see cref="VersionIndex"/>.</summary>
+internal abstract class IndexNode
+{
+    /// <summary>The most slots of a leaf, or children of an inner node.</summary>
+    internal const int Capacity = 128;
+
+    private KeyHeads _heads = new();
+
+    internal InnerNode? Parent { get; set; }
+
+    /// <summary>One for each slot or separator.</summary>
+    internal ref KeyHeads Heads => ref _heads;
+
+    /// <summary>The number of its slots or children.</summary>
+    internal abstract int Count { get; }
+
+    /// <summary>The number of slots below it.</summary>
+    internal long Versions { get; set; }
+
+    /// <summary>How many of them are live.</summary>
+    internal long LiveKeys { get; set; }
+
+    /// <summary>No slot below it was added or superseded after this revision.</summary>
+    internal long LastRevision { get; set; }
+
+    /// <summary>The first or the last leaf below it.</summary>
+    internal LeafNode Edge(bool isFirst) => this is InnerNode inner ? inner.Children[isFirst ? 0 : ^1].Edge(isFirst) : (LeafNode)this;
+
+    /// <summary>True if every version below it had ended as of a change, so that a reader can skip it.</summary>
+    internal bool IsEmptyAsOf(ChangeId id) => LiveKeys == 0 && !ChangeId.EndOf(LastRevision).IsAfter(id);
+
+    /// <summary>Computes both counts from its slots or children.</summary>
+    internal abstract void Recount();
+}
+
+/// <summary>A leaf: slots in order, with no reference that the garbage collector would have to follow.</summary>
+internal sealed class LeafNode : IndexNode
+{
+    /// <summary>What a leaf takes in memory with its separator and its place in its parent, in bytes.</summary>
+    internal const int Bytes = (Capacity * (sizeof(long) + sizeof(uint))) + 224;
+
+    private SlotArray _slots;
+    private int _count;
+
+    internal override int Count => _count;
+
+    internal Span<Slot> Slots => ((Span<Slot>)_slots)[.._count];
+
+    internal LeafNode? Previous { get; set; }
+
+    internal LeafNode? Next { get; set; }
+
+    internal override void Recount() => (Versions, LiveKeys) = (_count, CountLive(_count));
+
+    /// <summary>The number of live slots before a position.</summary>
+    internal int CountLive(int end)
+    {
+        int live = 0;
+        foreach (Slot slot in Slots[..end])
+        {
+            live += slot.LiveCount;
+        }
+
+        return live;
+    }
+
+    /// <summary>Replaces some slots, from a position on, with others.</summary>
+    internal void Splice(int position, int removed, params ReadOnlySpan<Slot> added)
+    {
+        Span<Slot> all = _slots;
+        all[(position + removed).._count].CopyTo(all[(position + added.Length)..]);
+        added.CopyTo(all[position..]);
+        _count += added.Length - removed;
+    }
+
+    [InlineArray(Capacity)]
+    private struct SlotArray
+    {
+        private Slot _first;
+    }
+}
+
+/// <summary>A node above the leaves. Separator i is above every version of child i, and above none of child i + 1.</summary>
+internal sealed class InnerNode : IndexNode
+{
+    internal override int Count => Children.Count;
+
+    internal List<IndexNode> Children { get; } = [];
+
+    /// <summary>Usually the shortest prefix of a key that will do. A whole key and a change only between two versions of that key.</summary>
+    internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
+
+    /// <summary>The position of a child, found without reading any child.</summary>
+    internal int PositionOf(IndexNode child)
+    {
+        int position = 0;
+        while (Children[position] != child)
+        {
+            position++;
+        }
+
+        return position;
+    }
+
+    /// <summary>Also makes this node the parent of its children.</summary>
+    internal override void Recount()
+    {
+        (Versions, LiveKeys) = (0, 0);
+        foreach (IndexNode child in Children)
+        {
+            child.Parent = this;
+            Versions += child.Versions;
+            LiveKeys += child.LiveKeys;
+            LastRevision = Math.Max(LastRevision, child.LastRevision);
+        }
+    }
+}
+
+/// <summary>A position in the index: before a slot, or at the end of a leaf. Valid until a slot is added or removed.</summary>
+internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
+{
+    /// <summary>The same position, before a slot unless it is the end of the index.</summary>
+    internal IndexCursor Normalized => Position == Leaf.Count && Leaf.Next is { } next ? new(next, 0) : this;
+
+    /// <summary>False at the end of a leaf.</summary>
+    internal bool HasSlot => Position < Leaf.Count;
+
+    internal Slot Slot => Leaf.Slots[Position];
+
+    /// <summary>The normalized position after this slot.</summary>
+    internal IndexCursor Next => new IndexCursor(Leaf, Position + 1).Normalized;
+
+    /// <summary>The slot before this position; null at the start of the index.</summary>
+    internal IndexCursor? Previous => Position > 0 ? new(Leaf, Position - 1) : Leaf.Previous is { } previous ? new(previous, previous.Count - 1) : null;
+
+    /// <summary>How many versions and how many live keys come before this position. O(log n).</summary>
+    internal (long Versions, long LiveKeys) Rank()
+    {
+        (long versions, long live) = (Position, Leaf.CountLive(Position));
+        for (IndexNode node = Leaf; node.Parent is { } parent; node = parent)
+        {
+            for (int i = 0; parent.Children[i] != node; i++)
+            {
+                versions += parent.Children[i].Versions;
+                live += parent.Children[i].LiveKeys;
+            }
+        }
+
+        return (versions, live);
+    }
+}

@@ -1,0 +1,75 @@
+using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Abbreviated keys for the entries of one node: their common prefix, and the next four bytes of each (Graefe and Larson, "B-tree indexes and CPU
+/// caches", ICDE 2001). A search reads a whole key, which costs a cache miss, only where these are equal.</summary>
+internal struct KeyHeads()
+{
+    private byte[] _prefix = [];
+    private int _count;
+    private HeadArray _heads;
+
+    /// <summary>The entries that can only be told from a key by comparing it. All before them are smaller, and all after them larger.</summary>
+    internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
+    {
+        if (!key.StartsWith(_prefix))
+        {
+            return key.SequenceCompareTo(_prefix) < 0 ? (0, 0) : (_count, _count);
+        }
+
+        uint head = HeadOf(key);
+        ReadOnlySpan<uint> heads = _heads[.._count];
+        int start = heads.IndexOfAnyInRange(head, uint.MaxValue) is >= 0 and int notSmaller ? notSmaller : _count;
+        return (start, heads[start..].IndexOfAnyExcept(head) is >= 0 and int equal ? start + equal : _count);
+    }
+
+    /// <summary>False if an entry certainly has another key.</summary>
+    internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
+
+    /// <summary>Forgets all entries, to be given those from one key to another.</summary>
+    internal void Reset(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
+    {
+        ReadOnlySpan<byte> prefix = first[..first.CommonPrefixLength(last)];
+        (_prefix, _count) = (prefix.SequenceEqual(_prefix) ? _prefix : prefix.ToArray(), 0);
+    }
+
+    /// <summary>Adds an entry; false if its key lacks the prefix.</summary>
+    internal bool TryInsert(int position, ReadOnlySpan<byte> key)
+    {
+        if (!key.StartsWith(_prefix))
+        {
+            return false;
+        }
+
+        _heads[position.._count].CopyTo(_heads[(position + 1)..]);
+        _heads[position] = HeadOf(key);
+        _count++;
+        return true;
+    }
+
+    internal void Remove(int position) => _heads[(position + 1).._count--].CopyTo(_heads[position..]);
+
+    private readonly uint HeadOf(ReadOnlySpan<byte> key)
+    {
+        ReadOnlySpan<byte> rest = key[_prefix.Length..];
+        if (BinaryPrimitives.TryReadUInt32BigEndian(rest, out uint head))
+        {
+            return head;
+        }
+
+        for (int i = 0; i < rest.Length; i++)
+        {
+            head |= (uint)rest[i] << (24 - (8 * i));
+        }
+
+        return head;
+    }
+
+    [InlineArray(IndexNode.Capacity)]
+    private struct HeadArray
+    {
+        private uint _first;
+    }
+}

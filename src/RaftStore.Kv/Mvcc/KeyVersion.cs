@@ -1,0 +1,174 @@
+using System.Buffers.Binary;
+using RaftStore.Kv.Memory;
+
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>The position of a change in history, like etcd's main and sub revision. To read "as of" one is to see it and all earlier changes.</summary>
+/// <param name="Revision">The revision that made the change.</param>
+/// <param name="Ordinal">How many changes that revision made before it. Always 0 before rules version 3, where a revision is ordered by key.</param>
+internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparable<ChangeId>
+{
+    /// <summary>After every change.</summary>
+    internal static readonly ChangeId Latest = EndOf(long.MaxValue);
+
+    /// <summary>After every change of a revision.</summary>
+    internal static ChangeId EndOf(long revision) => new(revision, int.MaxValue);
+
+    /// <inheritdoc/>
+    public int CompareTo(ChangeId other) => Revision != other.Revision ? Revision.CompareTo(other.Revision) : Ordinal.CompareTo(other.Ordinal);
+
+    internal bool IsAfter(ChangeId other) => CompareTo(other) > 0;
+}
+
+/// <summary>Everything about a version except its key and value.</summary>
+/// <param name="CreateRevision">The revision that created the key; 0 in a tombstone.</param>
+/// <param name="ModRevision">The revision that created this version.</param>
+/// <param name="Version">1 for the first version of a key since its creation; 0 marks a tombstone.</param>
+/// <param name="Lease">The lease that the key is attached to, or whose expiry deleted it; 0 for none.</param>
+/// <param name="ClusterTimeMs">Cluster time of the entry that created this version. The age of history is counted from it.</param>
+/// <param name="Ordinal">See <see cref="ChangeId"/>.</param>
+internal readonly record struct VersionStamp(long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0)
+{
+    internal ChangeId Id => new(ModRevision, Ordinal);
+
+    /// <summary>True if the key was deleted here.</summary>
+    internal bool IsTombstone => Version == 0;
+}
+
+/// <summary>A version of a key, or the tombstone that marks its deletion, as a record in the arena. Valid until memory is next reclaimed: for the applying
+/// thread during one entry, for a reader while it holds the read lock.</summary>
+/// <remarks>
+/// <code>
+/// 0  u24  bytes of the key; 0 in a tombstone
+/// 3  u8   where the key begins
+/// 4  varints: mod revision, ordinal, cluster time, version, mod revision - create revision (0 in a tombstone), lease
+///    the key and the value; in a tombstone, the i64 address of the version that it deletes
+/// </code>
+/// A tombstone shares the key of that version, so deleting takes little memory whatever the key. Both are reclaimed together.
+/// </remarks>
+internal readonly struct KeyVersion
+{
+    /// <summary>The longest key that a record can have, in bytes.</summary>
+    internal const int MaxKeyBytes = 64 << 10;
+
+    private const int StampAt = 4;
+    private const int MaxHeaderBytes = StampAt + (6 * 10);
+
+    private readonly Arena _arena;
+
+    /// <summary>Reads the record at an address.</summary>
+    internal KeyVersion(Arena arena, long address)
+    {
+        _arena = arena;
+        Address = address;
+        ReadOnlySpan<byte> record = arena[address];
+        int at = StampAt;
+        long revision = ReadVarint(record, ref at);
+        int ordinal = (int)ReadVarint(record, ref at);
+        long timeMs = ReadVarint(record, ref at);
+        long version = ReadVarint(record, ref at);
+        long age = ReadVarint(record, ref at);
+        Stamp = new VersionStamp(version == 0 ? 0 : revision - age, revision, version, ReadVarint(record, ref at), timeMs, ordinal);
+    }
+
+    internal long Address { get; }
+
+    internal VersionStamp Stamp { get; }
+
+    internal ReadOnlySpan<byte> Key => KeyAt(_arena, Address);
+
+    internal ReadOnlySpan<byte> Value => AsSpan().Value;
+
+    /// <summary>Bytes of its key and value.</summary>
+    internal int StoredBytes => AsSpan().KeyAndValue.Length;
+
+    internal long CreateRevision => Stamp.CreateRevision;
+
+    internal long ModRevision => Stamp.ModRevision;
+
+    internal long Version => Stamp.Version;
+
+    internal bool IsTombstone => Stamp.IsTombstone;
+
+    /// <summary>For a tombstone: the address of the version that it deletes.</summary>
+    internal long DeletedAddress
+    {
+        get => BinaryPrimitives.ReadInt64LittleEndian(_arena[Address][^sizeof(long)..]);
+        set => BinaryPrimitives.WriteInt64LittleEndian(_arena[Address][^sizeof(long)..], value);
+    }
+
+    /// <summary>Writes a version.</summary>
+    internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp)
+    {
+        KvInvariant.Check(key.Length is > 0 and <= MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
+        return Write(arena, key, value, stamp);
+    }
+
+    /// <summary>Writes the tombstone of a version.</summary>
+    internal static KeyVersion CreateTombstone(Arena arena, long deletedAddress, in VersionStamp stamp)
+    {
+        Span<byte> address = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(address, deletedAddress);
+        return Write(arena, key: [], address, stamp);
+    }
+
+    /// <summary>The key of the record at an address, without decoding the rest.</summary>
+    internal static ReadOnlySpan<byte> KeyAt(Arena arena, long address)
+    {
+        ReadOnlySpan<byte> record = arena[address];
+        int keyBytes = KeyBytesOf(record);
+        return keyBytes > 0 ? record.Slice(record[3], keyBytes) : KeyAt(arena, BinaryPrimitives.ReadInt64LittleEndian(record[^sizeof(long)..]));
+    }
+
+    /// <summary>The version as a visitor sees it.</summary>
+    internal KvItemSpan AsSpan()
+    {
+        ReadOnlySpan<byte> record = _arena[Address];
+        ReadOnlySpan<byte> keyAndValue = IsTombstone ? Key : record[record[3]..];
+        return new KvItemSpan(keyAndValue, IsTombstone ? keyAndValue.Length : KeyBytesOf(record), Stamp);
+    }
+
+    /// <summary>A copy that stays valid.</summary>
+    internal KvItem ToItem() => AsSpan().ToItem();
+
+    private static int KeyBytesOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadInt32LittleEndian(record) & 0xFFFFFF;
+
+    private static KeyVersion Write(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp)
+    {
+        Span<byte> header = stackalloc byte[MaxHeaderBytes];
+        int length = StampAt;
+        long age = stamp.IsTombstone ? 0 : stamp.ModRevision - stamp.CreateRevision;
+        foreach (long number in (ReadOnlySpan<long>)[stamp.ModRevision, stamp.Ordinal, stamp.ClusterTimeMs, stamp.Version, age, stamp.Lease])
+        {
+            ulong rest = unchecked((ulong)number);
+            for (; rest >= 0x80; rest >>= 7)
+            {
+                header[length++] = unchecked((byte)(rest | 0x80));
+            }
+
+            header[length++] = (byte)rest;
+        }
+
+        BinaryPrimitives.WriteInt32LittleEndian(header, key.Length | (length << 24));
+        long address = arena.Allocate(length + key.Length + value.Length);
+        Span<byte> record = arena[address];
+        header[..length].CopyTo(record);
+        key.CopyTo(record[length..]);
+        value.CopyTo(record[(length + key.Length)..]);
+        return new KeyVersion(arena, address);
+    }
+
+    private static long ReadVarint(ReadOnlySpan<byte> record, ref int at)
+    {
+        long number = 0;
+        for (int shift = 0; ; shift += 7)
+        {
+            byte part = record[at++];
+            number |= (part & 0x7FL) << shift;
+            if (part < 0x80)
+            {
+                return number;
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Goes through the keys of a range as of a change. It continues where it was, however the store has changed meanwhile. One thread at a
+/// time.</summary>
+/// <param name="isReverse">True to start with the last key.</param>
+internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asOf, bool isReverse = false)
+{
+    /// <summary>A batch that takes about as long as writing one version.</summary>
+    internal const int KeysPerStep = 32;
+
+    /// <summary>A batch also ends after this many bytes of keys and values.</summary>
+    private const int BatchBytes = 256 << 10;
+
+    private IndexCursor _position;
+    private long _generation = -1;
+
+    // The last key that was passed, to find the position again.
+    private byte[] _lastKey = [];
+    private int _lastKeyBytes;
+
+    /// <summary>True once every key is passed.</summary>
+    internal bool IsOver { get; private set; }
+
+    /// <summary>Shows the next few keys to a visitor, under the read lock.</summary>
+    /// <param name="maxKeys">How many keys to look at, also such that did not exist then.</param>
+    /// <returns>False if the visitor declined a key. The next call begins with it.</returns>
+    /// <exception cref="RevisionCompactedException">Versions that it needs are gone.</exception>
+    internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
+    {
+        using StoreLock.Scope scope = store.EnterRead(asOf);
+        for (long bytes = 0; !IsOver && maxKeys > 0 && bytes < BatchBytes; maxKeys--)
+        {
+            if (_generation != store.Index.Generation)
+            {
+                (_position, _generation) = (FindPosition(), store.Index.Generation);
+            }
+
+            if ((isReverse ? _position.Previous : _position.HasSlot ? _position : null) is not { } at)
+            {
+                IsOver = true;
+                break;
+            }
+
+            // A subtree in which every version had ended by then is passed in one step, up to its last key.
+            for (IndexNode? node = at.Leaf; node?.IsEmptyAsOf(asOf) == true; node = node.Parent)
+            {
+                LeafNode edge = node.Edge(isFirst: isReverse);
+                at = new IndexCursor(edge, isReverse ? 0 : edge.Count - 1);
+            }
+
+            if (!TryPass(at, visitor, ref bytes))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Counts the remaining keys.</summary>
+    internal long CountRest()
+    {
+        long count = 0;
+        ItemVisitor counter = (in KvItemSpan _) => ++count > 0;
+        while (!IsOver)
+        {
+            VisitBatch(counter);
+        }
+
+        return count;
+    }
+
+    /// <summary>Passes the key that has a version at a position.</summary>
+    private bool TryPass(IndexCursor at, ItemVisitor visitor, ref long bytes)
+    {
+        KeyVersion version = store[at.Slot.Address];
+        KvItemSpan item = version.AsSpan();
+        ReadOnlySpan<byte> key = item.Key;
+        if (isReverse ? key.SequenceCompareTo(range.Start.Span) < 0 : range.End is { } end && key.SequenceCompareTo(end.Span) >= 0)
+        {
+            IsOver = true;
+            return true;
+        }
+
+        IndexCursor next = isReverse ? at : at.Next;
+        bool exists = !version.Stamp.Id.IsAfter(asOf);
+        if (at.Slot.State == SlotState.Superseded || (isReverse && at.Previous?.Slot.State == SlotState.Superseded))
+        {
+            IndexCursor after = isReverse ? store.Index.Seek(key, asOf) : store.Index.SeekFrom(at, key, asOf);
+            next = isReverse ? store.Index.Seek(key) : store.Index.SeekFrom(after, key, ChangeId.Latest);
+            KeyVersion? then = store.VersionBefore(after, key);
+            exists = then is not null;
+            item = (then ?? version).AsSpan();
+        }
+
+        if (exists && !item.Stamp.IsTombstone && !visitor(item))
+        {
+            return false;
+        }
+
+        bytes += item.KeyAndValue.Length;
+        _position = next;
+        _lastKey = _lastKey.Length < key.Length ? new byte[2 * key.Length] : _lastKey;
+        key.CopyTo(_lastKey);
+        _lastKeyBytes = key.Length;
+        return true;
+    }
+
+    private IndexCursor FindPosition()
+    {
+        VersionIndex index = store.Index;
+        if (_lastKeyBytes > 0)
+        {
+            return index.Seek(_lastKey.AsSpan(0, _lastKeyBytes), isReverse ? default : ChangeId.Latest).Normalized;
+        }
+
+        return !isReverse ? index.Seek(range.Start.Span).Normalized : range.End is { } end ? index.Seek(end.Span) : index.End;
+    }
+}

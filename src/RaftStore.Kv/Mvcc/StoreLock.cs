@@ -1,0 +1,58 @@
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Keeps readers out while the applying thread changes the <see cref="VersionStore"/>. Both sides hold it for about a hundred microseconds at most,
+/// unless they copy a large value.</summary>
+#pragma warning disable CA1001 // Readers may outlive their store's owner. The lock's wait handles are finalized.
+internal sealed class StoreLock
+#pragma warning restore CA1001
+{
+    /// <summary>The lock prefers its writer. After this many turns in a row, the writer lets waiting readers go first.</summary>
+    private const int MaxWriterTurns = 16;
+
+    /// <summary>How often the writer yields for them at most.</summary>
+    private const int MaxYields = 20;
+
+    private readonly ReaderWriterLockSlim _lock = new();
+    private int _writerTurns;
+
+    /// <summary>Takes the read lock, unless this thread is the writer.</summary>
+    internal Scope Read()
+    {
+        if (_lock.IsWriteLockHeld)
+        {
+            return default;
+        }
+
+        _lock.EnterReadLock();
+        return new Scope(_lock, isWriter: false);
+    }
+
+    /// <summary>Takes the write lock. Applying thread.</summary>
+    internal Scope Write()
+    {
+        _writerTurns = _lock.WaitingReadCount > 0 ? _writerTurns + 1 : 0;
+        for (int i = 0; _writerTurns > MaxWriterTurns && i < MaxYields && _lock.WaitingReadCount > 0; i++)
+        {
+            Thread.Yield();
+        }
+
+        _lock.EnterWriteLock();
+        return new Scope(_lock, isWriter: true);
+    }
+
+    /// <summary>Releases the lock when it is disposed.</summary>
+    internal readonly ref struct Scope(ReaderWriterLockSlim? held, bool isWriter)
+    {
+        public void Dispose()
+        {
+            if (isWriter)
+            {
+                held!.ExitWriteLock();
+            }
+            else
+            {
+                held?.ExitReadLock();
+            }
+        }
+    }
+}

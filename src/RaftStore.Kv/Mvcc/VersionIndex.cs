@@ -1,0 +1,262 @@
+using System.Runtime.InteropServices;
+using RaftStore.Kv.Memory;
+
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>A B+tree of all versions, ordered by key and then by <see cref="ChangeId"/>, with counts in its nodes. It is changed in place. Not
+/// thread-safe.</summary>
+/// <remarks>A version takes twelve bytes here; its key stays in the arena. Only the root may be an empty leaf.</remarks>
+internal sealed class VersionIndex(Arena arena)
+{
+    /// <summary>A node with fewer entries is merged with a neighbour, if both together leave this many places free.</summary>
+    private const int MinCount = IndexNode.Capacity / 4;
+
+    /// <summary>How many slots <see cref="SeekFrom"/> tries before it searches from the root.</summary>
+    private const int NearSlots = 6;
+
+    private long _leaves = 1;
+
+    internal IndexNode Root { get; private set; } = new LeafNode();
+
+    /// <summary>Changes whenever cursors become invalid.</summary>
+    internal long Generation { get; private set; }
+
+    /// <summary>About what it takes in memory, in bytes.</summary>
+    internal long MemoryBytes => _leaves * LeafNode.Bytes;
+
+    /// <summary>The position after the last slot.</summary>
+    internal IndexCursor End
+    {
+        get
+        {
+            LeafNode last = Root.Edge(isFirst: false);
+            return new IndexCursor(last, last.Count);
+        }
+    }
+
+    /// <summary>The position after all smaller keys, and after this key's versions up to a change. A new version belongs there. Not normalized.</summary>
+    /// <param name="id">The default value for the position before all versions of the key.</param>
+    internal IndexCursor Seek(ReadOnlySpan<byte> key, ChangeId id = default)
+    {
+        IndexNode node = Root;
+        while (node is InnerNode inner)
+        {
+            node = inner.Children[ChildFor(inner, key, id)];
+        }
+
+        LeafNode leaf = (LeafNode)node;
+        ReadOnlySpan<Slot> slots = leaf.Slots;
+        (int low, int high) = leaf.Heads.Narrow(key);
+        while (low < high)
+        {
+            int middle = (low + high) >> 1;
+            (low, high) = IsAfter(slots[middle], key, id) ? (low, middle) : (middle + 1, high);
+        }
+
+        return new IndexCursor(leaf, low);
+    }
+
+    /// <summary>The normalized <see cref="Seek"/>, for a position at or after a normalized cursor, and probably close to it.</summary>
+    internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
+    {
+        for (int i = 0; i < NearSlots; i++, from = from.Next)
+        {
+            if (!from.HasSlot || IsAfter(from.Slot, key, id))
+            {
+                return from;
+            }
+        }
+
+        return Seek(key, id).Normalized;
+    }
+
+    /// <summary>Adds a slot at a position from <see cref="Seek"/> or <see cref="End"/>.</summary>
+    internal void Insert(IndexCursor at, Slot slot, long revision)
+    {
+        LeafNode leaf = at.Leaf;
+        leaf.Splice(at.Position, 0, slot);
+        AddHead(leaf, at.Position);
+        AddToCounts(leaf, 1, slot.LiveCount, revision);
+        Generation++;
+        if (leaf.Count == IndexNode.Capacity)
+        {
+            // Keys that arrive in order never return to the left half, so it stays nearly full.
+            Split(leaf, at.Position == leaf.Count - 1 ? leaf.Count / 8 * 7 : leaf.Count / 2);
+        }
+    }
+
+    /// <summary>Changes a slot. Cursors stay valid.</summary>
+    /// <param name="revision">The revision that changes its state; 0 if it keeps it.</param>
+    internal static void Replace(IndexCursor at, Slot slot, long revision = 0)
+    {
+        AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);
+        at.Leaf.Slots[at.Position] = slot;
+    }
+
+    internal void Remove(IndexCursor at)
+    {
+        AddToCounts(at.Leaf, -1, -at.Slot.LiveCount, revision: 0);
+        at.Leaf.Splice(at.Position, 1);
+        at.Leaf.Heads.Remove(at.Position);
+        Generation++;
+        for (IndexNode node = at.Leaf; node.Count < MinCount && node.Parent is { } parent; node = parent)
+        {
+            int position = parent.PositionOf(node);
+            if (node.Count == 0)
+            {
+                RemoveChild(parent, position);
+            }
+            else if (!TryMerge(parent, position - 1) && !TryMerge(parent, position))
+            {
+                break;
+            }
+        }
+
+        while (Root is InnerNode { Children: [var only] })
+        {
+            (Root, only.Parent) = (only, null);
+        }
+    }
+
+    private static int ChildFor(InnerNode inner, ReadOnlySpan<byte> key, ChangeId id)
+    {
+        ReadOnlySpan<(byte[] Key, ChangeId Id)> separators = CollectionsMarshal.AsSpan(inner.Separators);
+        (int low, int high) = inner.Heads.Narrow(key);
+        while (low < high)
+        {
+            int middle = (low + high) >> 1;
+            int order = separators[middle].Key.AsSpan().SequenceCompareTo(key);
+            (low, high) = order > 0 || (order == 0 && separators[middle].Id.IsAfter(id)) ? (low, middle) : (middle + 1, high);
+        }
+
+        return low;
+    }
+
+    private static void AddToCounts(IndexNode leaf, int versions, int liveKeys, long revision)
+    {
+        for (IndexNode? node = leaf; node is not null; node = node.Parent)
+        {
+            node.Versions += versions;
+            node.LiveKeys += liveKeys;
+            node.LastRevision = Math.Max(node.LastRevision, revision);
+        }
+    }
+
+    private bool IsAfter(Slot slot, ReadOnlySpan<byte> key, ChangeId id)
+    {
+        int order = KeyVersion.KeyAt(arena, slot.Address).SequenceCompareTo(key);
+        return order > 0 || (order == 0 && id.Revision != long.MaxValue && new KeyVersion(arena, slot.Address).Stamp.Id.IsAfter(id));
+    }
+
+    private ReadOnlySpan<byte> KeyAt(IndexNode node, int position)
+        => node is LeafNode leaf ? KeyVersion.KeyAt(arena, leaf.Slots[position].Address) : ((InnerNode)node).Separators[position].Key;
+
+    /// <summary>Abbreviates the key of a new slot or separator.</summary>
+    private void AddHead(IndexNode node, int position)
+    {
+        if (!node.Heads.TryInsert(position, KeyAt(node, position)))
+        {
+            RebuildHeads(node);
+        }
+    }
+
+    private void Rebuild(IndexNode node)
+    {
+        node.Recount();
+        RebuildHeads(node);
+    }
+
+    private void RebuildHeads(IndexNode node)
+    {
+        int count = node is LeafNode ? node.Count : node.Count - 1;
+        node.Heads.Reset(KeyAt(node, 0), KeyAt(node, count - 1));
+        for (int i = 0; i < count; i++)
+        {
+            _ = node.Heads.TryInsert(i, KeyAt(node, i));
+        }
+    }
+
+    private void Split(LeafNode left, int position)
+    {
+        LeafNode right = new() { Previous = left, Next = left.Next, LastRevision = left.LastRevision };
+        left.Next?.Previous = right;
+        left.Next = right;
+        _leaves++;
+        right.Splice(0, 0, left.Slots[position..]);
+        left.Splice(position, right.Count);
+        KeyVersion first = new(arena, right.Slots[0].Address);
+        int common = KeyVersion.KeyAt(arena, left.Slots[^1].Address).CommonPrefixLength(first.Key);
+        AddSibling(left, right, common < first.Key.Length ? (first.Key[..(common + 1)].ToArray(), default) : (first.Key.ToArray(), first.Stamp.Id));
+    }
+
+    private void AddSibling(IndexNode left, IndexNode right, (byte[], ChangeId) separator)
+    {
+        if (left.Parent is not { } parent)
+        {
+            Root = parent = new InnerNode { Children = { left } };
+            parent.Recount();
+        }
+
+        Rebuild(left);
+        Rebuild(right);
+        int position = parent.PositionOf(left);
+        right.Parent = parent;
+        parent.Children.Insert(position + 1, right);
+        parent.Separators.Insert(position, separator);
+        AddHead(parent, position);
+        if (parent.Count == IndexNode.Capacity)
+        {
+            const int Half = IndexNode.Capacity / 2;
+            InnerNode sibling = new();
+            (byte[], ChangeId) middle = parent.Separators[Half - 1];
+            sibling.Children.AddRange(parent.Children[Half..]);
+            sibling.Separators.AddRange(parent.Separators[Half..]);
+            parent.Children.RemoveRange(Half, Half);
+            parent.Separators.RemoveRange(Half - 1, Half);
+            AddSibling(parent, sibling, middle);
+        }
+    }
+
+    /// <summary>Merges the child at a position with the next one, if both exist and are sparse.</summary>
+    private bool TryMerge(InnerNode parent, int position)
+    {
+        if (position < 0 || position + 1 >= parent.Count
+            || parent.Children[position].Count + parent.Children[position + 1].Count > IndexNode.Capacity - MinCount)
+        {
+            return false;
+        }
+
+        switch (parent.Children[position], parent.Children[position + 1])
+        {
+            case (LeafNode left, LeafNode right):
+                left.Splice(left.Count, 0, right.Slots);
+                left.LastRevision = Math.Max(left.LastRevision, right.LastRevision);
+                break;
+            case (InnerNode left, InnerNode right):
+                left.Separators.AddRange([parent.Separators[position], .. right.Separators]);
+                left.Children.AddRange(right.Children);
+                break;
+        }
+
+        Rebuild(parent.Children[position]);
+        RemoveChild(parent, position + 1);
+        return true;
+    }
+
+    private void RemoveChild(InnerNode parent, int position)
+    {
+        if (parent.Children[position] is LeafNode leaf)
+        {
+            leaf.Previous?.Next = leaf.Next;
+            leaf.Next?.Previous = leaf.Previous;
+            _leaves--;
+        }
+
+        parent.Children.RemoveAt(position);
+        if (parent.Count > 0)
+        {
+            parent.Separators.RemoveAt(Math.Max(0, position - 1));
+            parent.Heads.Remove(Math.Max(0, position - 1));
+        }
+    }
+}

@@ -1,0 +1,295 @@
+using System.Runtime.InteropServices;
+using RaftStore.Kv.Memory;
+
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>A key's newest version, and the place for its next one. Valid until the store changes.</summary>
+/// <param name="After">The position after its versions.</param>
+/// <param name="Newest">A tombstone if the key was deleted and that is not reclaimed yet; null if the store has no version.</param>
+internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newest)
+{
+    /// <summary>True if the key exists.</summary>
+    internal bool IsLive => Newest is { IsTombstone: false };
+
+    /// <summary>The newest version if the key exists, otherwise null.</summary>
+    internal KeyVersion? Live => IsLive ? Newest : null;
+}
+
+/// <summary>The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).</summary>
+/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Others read a revision that is complete, holding <see cref="EnterRead"/>; they pass
+/// over newer versions. Nothing here is replicated state. It has every version that the state has, and those that the state has dropped until they are
+/// reclaimed.</remarks>
+internal sealed class VersionStore : IDisposable
+{
+    /// <summary>How many keys or events a reader looks at before it releases the lock.</summary>
+    internal const int ReadBatch = 256;
+
+    private const int AddressBits = 43;
+
+    private readonly Arena _arena;
+
+    // The events from this position on are about to be sorted.
+    private long _unsortedFrom = long.MaxValue;
+
+    /// <param name="segmentBytes">Tests choose small segments, so that records move often.</param>
+    internal VersionStore(int segmentBytes = Arena.DefaultSegmentBytes)
+    {
+        _arena = new Arena(segmentBytes);
+        Index = new VersionIndex(_arena);
+    }
+
+    internal StoreLock Lock { get; } = new();
+
+    internal VersionIndex Index { get; }
+
+    internal EventLog Events { get; } = new();
+
+    /// <summary>What the changes up to this revision replaced may be gone, and so may their events.</summary>
+    internal long ReclaimedRevision { get; private set; }
+
+    /// <summary>About how much resident memory it takes, in bytes.</summary>
+    internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
+
+    /// <summary>The part of that which is freed, in segments that still hold other versions. Other threads get an estimate.</summary>
+    internal long FreedBytes => Math.Max(0, _arena.UsedBytes - _arena.LiveBytes);
+
+    /// <summary>The version at an address.</summary>
+    internal KeyVersion this[long address] => new(_arena, address);
+
+    /// <summary>The version that the event at a position created.</summary>
+    internal KeyVersion EventAt(long position) => this[Events[position]];
+
+    /// <summary>Takes the read lock, for a read as of a change.</summary>
+    /// <exception cref="RevisionCompactedException">Versions that it needs are gone.</exception>
+    internal StoreLock.Scope EnterRead(ChangeId asOf)
+    {
+        StoreLock.Scope scope = Lock.Read();
+        if (ChangeId.EndOf(ReclaimedRevision).IsAfter(asOf))
+        {
+            scope.Dispose();
+            throw new RevisionCompactedException(asOf.Revision);
+        }
+
+        return scope;
+    }
+
+    /// <summary>Looks up a key, to write it.</summary>
+    internal VersionedKey Find(ReadOnlySpan<byte> key)
+    {
+        IndexCursor after = Index.Seek(key, ChangeId.Latest);
+        return new VersionedKey(after, VersionBefore(after, key));
+    }
+
+    /// <summary>The newest version of a key as of a change, which may be a tombstone; null if there was none.</summary>
+    internal KeyVersion? Find(ReadOnlySpan<byte> key, ChangeId asOf) => VersionBefore(Index.Seek(key, asOf), key);
+
+    /// <summary>The version that an event replaced or deleted; null if it created its key.</summary>
+    internal KeyVersion? FindReplaced(ReadOnlySpan<byte> key, in VersionStamp stamp)
+        => stamp.Version == 1 ? null : Find(key, stamp.Id with { Ordinal = stamp.Ordinal - 1 });
+
+    /// <summary>Adds a key's next version.</summary>
+    /// <param name="was">The key's lookup.</param>
+    /// <param name="stamp">After that of the key's newest version. For a tombstone, the key must exist, and key and value are ignored.</param>
+    /// <param name="isEvent">False for a version from a snapshot that is older than history.</param>
+    internal KeyVersion Append(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp, bool isEvent = true)
+    {
+        KvInvariant.Check(was.Newest is not { } newest || stamp.Id.IsAfter(newest.Stamp.Id), "a key was written twice by one change");
+        KvInvariant.Check(was.IsLive || !stamp.IsTombstone, "a key that does not exist was deleted");
+        KeyVersion version = stamp.IsTombstone
+            ? KeyVersion.CreateTombstone(_arena, was.Newest!.Value.Address, stamp) : KeyVersion.Create(_arena, key, value, stamp);
+        if (was.Newest is { Address: var older })
+        {
+            VersionIndex.Replace(was.After.Previous!.Value, new Slot(older, SlotState.Superseded), stamp.ModRevision);
+        }
+
+        Index.Insert(was.After, new Slot(version.Address, stamp.IsTombstone ? SlotState.Deleted : SlotState.Live), stamp.ModRevision);
+        if (isEvent)
+        {
+            Events.Append(version.Address);
+        }
+
+        return version;
+    }
+
+    /// <summary>The position of the first event after a change.</summary>
+    /// <param name="key">Orders the events with that very id; empty to pass them all.</param>
+    internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
+    {
+        long low = Events.Start;
+        for (long high = Events.End; low < high;)
+        {
+            long middle = (low + high) >> 1;
+            KeyVersion found = EventAt(middle);
+            int order = found.Stamp.Id.CompareTo(id);
+            (low, high) = order > 0 || (order == 0 && !key.IsEmpty && found.Key.SequenceCompareTo(key) > 0) ? (low, middle) : (middle + 1, high);
+        }
+
+        return low;
+    }
+
+    /// <summary>How many keys a range had as of a change. It takes the lock itself.</summary>
+    /// <remarks>The nodes count the keys that exist now, and the events since then correct that. If there are more of those than versions in the range, it
+    /// reads the range instead.</remarks>
+    internal long Count(in KeyRange range, ChangeId asOf)
+    {
+        long count, first, position;
+        using (EnterRead(asOf))
+        {
+            (long Versions, long LiveKeys) start = Index.Seek(range.Start.Span).Rank();
+            (long Versions, long LiveKeys) end = range.IsEmpty ? start : (range.End is { } last ? Index.Seek(last.Span) : Index.End).Rank();
+            (count, position) = (end.LiveKeys - start.LiveKeys, Events.End);
+            first = position > Events.Start && EventAt(position - 1).Stamp.Id.IsAfter(asOf) ? FindEventAfter(asOf) : position;
+            if (position - first > end.Versions - start.Versions)
+            {
+                position = -1;
+            }
+            else if (_unsortedFrom < position)
+            {
+                count -= CountCreated(range, ref position, Math.Max(first, _unsortedFrom));
+            }
+        }
+
+        while (position > first)
+        {
+            using StoreLock.Scope scope = EnterRead(asOf);
+            count -= CountCreated(range, ref position, Math.Max(first, position - ReadBatch));
+        }
+
+        return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
+    }
+
+    /// <summary>Says that the next events may come in any order, but must end up ordered by key.</summary>
+    internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
+
+    /// <summary>Sorts the events since <see cref="BeginUnsorted"/>, if that was called.</summary>
+    internal void EndUnsorted()
+    {
+        if (_unsortedFrom < Events.End - 1)
+        {
+            long[] events = new long[Events.End - _unsortedFrom];
+            for (int i = 0; i < events.Length; i++)
+            {
+                events[i] = Events[_unsortedFrom + i];
+            }
+
+            Array.Sort(events, (left, right) => KeyVersion.KeyAt(_arena, left).SequenceCompareTo(KeyVersion.KeyAt(_arena, right)));
+            for (int i = 0; i < events.Length; i++)
+            {
+                Events[_unsortedFrom + i] = events[i];
+            }
+        }
+
+        _unsortedFrom = long.MaxValue;
+    }
+
+    /// <summary>Ends the loading of a snapshot, which has appended its events in the order of their keys.</summary>
+    /// <param name="droppedRevision">History begins after it.</param>
+    internal void EndLoading(long droppedRevision)
+    {
+        ReclaimedRevision = droppedRevision;
+        if (Events.End == 0)
+        {
+            return;
+        }
+
+        // One number holds revision, order and address, so sorting follows no pointer. Events with ordinal 0 keep the order of their keys.
+        using NativeSegment scratch = new((int)(Events.End * 2 * sizeof(long)));
+        Span<UInt128> events = MemoryMarshal.Cast<byte, UInt128>(scratch.Bytes);
+        for (int i = 0; i < events.Length; i++)
+        {
+            KeyVersion version = EventAt(i);
+            uint order = version.Stamp.Ordinal == 0 ? (uint)i : (1U << 31) + (uint)version.Stamp.Ordinal;
+            events[i] = ((((UInt128)version.ModRevision << 32) | order) << AddressBits) | (ulong)version.Address;
+        }
+
+        events.Sort();
+        for (int i = 0; i < events.Length; i++)
+        {
+            Events[i] = (long)(events[i] & ((1UL << AddressBits) - 1));
+        }
+    }
+
+    /// <summary>True if there are events before a revision.</summary>
+    internal bool HasEventsBefore(long revision) => Events.Start < Events.End && EventAt(Events.Start).ModRevision < revision;
+
+    /// <summary>Removes the oldest event, and frees the version that it replaced. A tombstone goes with it.</summary>
+    internal void ReclaimOldestEvent()
+    {
+        KeyVersion oldest = EventAt(Events.Start);
+        Events.RemoveFirst();
+        ReclaimedRevision = oldest.ModRevision;
+        if (oldest.IsTombstone)
+        {
+            KeyVersion deleted = this[oldest.DeletedAddress];
+            Remove(SlotOf(oldest));
+            Remove(SlotOf(deleted));
+        }
+        else if (oldest.Version > 1)
+        {
+            Remove(SlotOf(oldest).Previous!.Value);
+        }
+    }
+
+    /// <inheritdoc cref="Arena.IsFragmented"/>
+    internal bool IsFragmented(int divisor) => _arena.IsFragmented(divisor);
+
+    /// <summary>Moves one version out of a sparse segment. Only while <see cref="IsFragmented"/>.</summary>
+    internal void MoveOneVersion()
+    {
+        KeyVersion version = this[_arena.NextToMove()];
+        IndexCursor at = SlotOf(version);
+        long position = version.ModRevision < ReclaimedRevision ? -1 : FindEventAfter(version.Stamp.Id, version.Key) - 1;
+        long address = _arena.Move(version.Address);
+        VersionIndex.Replace(at, new Slot(address, at.Slot.State));
+        if (position >= Events.Start && Events[position] == version.Address)
+        {
+            Events[position] = address;
+        }
+
+        if (at.Slot.State == SlotState.Superseded && this[at.Next.Slot.Address] is { IsTombstone: true } tombstone)
+        {
+            tombstone.DeletedAddress = address;
+        }
+    }
+
+    /// <summary>Frees all memory. Every later read fails as compacted.</summary>
+    public void Dispose()
+    {
+        using StoreLock.Scope scope = Lock.Write();
+        ReclaimedRevision = long.MaxValue;
+        _arena.Dispose();
+    }
+
+    /// <summary>The version before a position, if it is of that key.</summary>
+    internal KeyVersion? VersionBefore(IndexCursor position, ReadOnlySpan<byte> key)
+        => position.Previous is { } at && at.Leaf.Heads.MayEqual(at.Position, key) && KeyVersion.KeyAt(_arena, at.Slot.Address).SequenceEqual(key)
+            ? this[at.Slot.Address] : null;
+
+    private IndexCursor SlotOf(in KeyVersion version)
+    {
+        IndexCursor? at = Index.Seek(version.Key, version.Stamp.Id).Previous;
+        KvInvariant.Check(at?.Slot.Address == version.Address, "the arena holds a version that the index does not hold");
+        return at!.Value;
+    }
+
+    private void Remove(IndexCursor at)
+    {
+        Slot slot = at.Slot;
+        KvInvariant.Check(slot.State != SlotState.Live, "a live version was reclaimed");
+        Index.Remove(at);
+        _arena.Free(slot.Address);
+    }
+
+    /// <summary>How many more keys of a range some events created than deleted. It moves <paramref name="position"/> back to <paramref name="first"/>.</summary>
+    private long CountCreated(in KeyRange range, ref long position, long first)
+    {
+        long created = 0;
+        while (position > first)
+        {
+            KeyVersion version = EventAt(--position);
+            created += version.Version > 1 || !range.Contains(version.Key) ? 0 : version.IsTombstone ? -1 : 1;
+        }
+
+        return created;
+    }
+}

@@ -1,0 +1,218 @@
+using System.Buffers;
+using System.Globalization;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Transactions;
+
+namespace RaftStore.Kv;
+
+/// <summary>Looks at a change in the store's memory, like an <see cref="ItemVisitor"/>.</summary>
+/// <returns>False to stop before this change.</returns>
+public delegate bool ChangeVisitor(in KvChangeSpan change);
+
+/// <summary>One change of a key. Valid only during the call of a <see cref="ChangeVisitor"/>.</summary>
+public readonly ref struct KvChangeSpan
+{
+    private readonly VersionStore _store;
+
+    internal KvChangeSpan(VersionStore store, KvItemSpan item)
+    {
+        _store = store;
+        Item = item;
+    }
+
+    /// <summary>The new version.</summary>
+    public KvItemSpan Item { get; }
+
+    /// <summary>Looks up the version that the change replaced or deleted. O(log n).</summary>
+    /// <returns>False if it created the key.</returns>
+    public bool TryGetPrevious(out KvItemSpan previous)
+    {
+        KeyVersion? found = _store.FindReplaced(Item.Key, Item.Stamp);
+        previous = found is { } version ? version.AsSpan() : default;
+        return found is not null;
+    }
+}
+
+/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. Until it is disposed, compaction frees nothing that it can read. What it returns
+/// are copies. One thread at a time.</summary>
+/// <remarks>A reader that keeps compacted versions for too long loses them (<see cref="ReaderKind"/>). Its methods then throw
+/// <see cref="RevisionCompactedException"/>; they never return wrong data. They throw <see cref="AccessDeniedException"/> for keys that the view's account
+/// may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
+public sealed class KvReader : IDisposable
+{
+    private readonly LinkedListNode<KvReader> _registration;
+    private volatile bool _hasProgress;
+    private bool _isDisposed;
+
+    internal KvReader(KvView view, ReaderKind kind, long firstChange)
+    {
+        (View, Kind, FirstChange) = (view, kind, firstChange);
+        _registration = new LinkedListNode<KvReader>(this);
+        view.Readers.Add(_registration);
+    }
+
+    /// <summary>The state that it reads.</summary>
+    public KvView View { get; private set; }
+
+    /// <summary>The oldest revision whose changes it can list: the view's, or that of the reader that it continues.</summary>
+    public long FirstChange { get; }
+
+    internal ReaderKind Kind { get; }
+
+    /// <summary>For <see cref="ReaderRegistry"/>.</summary>
+    internal int Strikes { get; set; }
+
+    internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
+
+    /// <summary>From now on, refuses the keys that a result of <see cref="KvView.For"/> refuses.</summary>
+    public void Restrict(KvView restricted) => View = View.For(restricted.Rights);
+
+    /// <summary>Finds the version of a key that was newest at a revision.</summary>
+    /// <returns>False if the key did not exist then.</returns>
+    public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) => TryGet(key, revision, int.MaxValue, out item, out _);
+
+    /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out KvItem)"/>
+    /// <param name="maxValueBytes">A longer value is left out of the item.</param>
+    /// <param name="valueBytes">The value's length, also if it is left out.</param>
+    public bool TryGet(ReadOnlySpan<byte> key, long revision, int maxValueBytes, out KvItem item, out int valueBytes)
+    {
+        using StoreLock.Scope scope = Enter(key, revision);
+        KvItemSpan found = Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: false } version ? version.AsSpan() : default;
+        valueBytes = found.Value.Length;
+        item = found.Version == 0 ? default : (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
+        return found.Version > 0;
+    }
+
+    /// <summary>The revision that deleted a key which no longer existed at <paramref name="revision"/>. To read the key's last value, ask for the revision
+    /// before it.</summary>
+    /// <returns>0 if the key existed then, or has no earlier version that can be read.</returns>
+    public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
+    {
+        using StoreLock.Scope scope = Enter(key, revision);
+        return Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: true } end && end.ModRevision > View.CompactedRevision ? end.ModRevision : 0;
+    }
+
+    /// <summary>Begins to read a range. The cursor must not be used once this reader is disposed.</summary>
+    /// <param name="query">If it is a <see cref="KvResult.Deferred"/>, its revision may be compacted, as long as the versions are still in memory.</param>
+    public RangeCursor Read(RangeQuery query)
+    {
+        View.Demand(query.Range);
+        if (query.LastOrdinal is null)
+        {
+            CheckRevision(query.Revision == 0 ? View.Revision : query.Revision);
+        }
+
+        return query.Revision <= View.Revision
+            ? new RangeCursor(Store, query, ChangeId.EndOf(View.Revision), this) : throw new RevisionCompactedException(query.Revision);
+    }
+
+    /// <summary>Carries out a transaction that only reads.</summary>
+    /// <exception cref="ArgumentException">It may write, or breaks a rule of transactions.</exception>
+    public KvResult Read(KvTransaction transaction)
+    {
+        string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
+        View.Demand(error is not null || View.Rights.IsEverything || plan.IsAllowed(View.Rights, state: null));
+        return error is null && !plan.MayWrite
+            ? TransactionReading.Read(plan, Store, View)
+            : throw new ArgumentException(error ?? "The transaction may write.", nameof(transaction));
+    }
+
+    /// <summary>Shows the changes after a revision to a visitor, in the order in which they were made.</summary>
+    /// <param name="revision">From the one before <see cref="FirstChange"/> to the view's.</param>
+    /// <returns>False if the visitor stopped.</returns>
+    public bool VisitChanges(long revision, ChangeVisitor visitor)
+    {
+        for ((long position, long end) = (FindFirstChange(revision), View.ChangeCount); position < end;)
+        {
+            NoteProgress();
+            using StoreLock.Scope scope = Store.EnterRead(ChangeId.EndOf(revision));
+            for (int cost = 0; position < end && cost < VersionStore.ReadBatch; position++)
+            {
+                KvItemSpan item = Store.EventAt(position).AsSpan();
+                cost += 1 + (item.KeyAndValue.Length >> 10);
+                if (!visitor(new KvChangeSpan(Store, item)))
+                {
+                    return false;
+                }
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Every key, ordered by the revision of its last change. The keys are copied and sorted once; the values are read while it is
+    /// enumerated.</summary>
+    public IEnumerable<KvItem> ItemsByRevision()
+    {
+        RangeCursor keys = Read(new RangeQuery(KeyRange.From(default)) { Order = ItemOrder.ModRevision, KeysOnly = true });
+        return Enumerate();
+
+        IEnumerable<KvItem> Enumerate()
+        {
+            keys.Reset();
+            foreach (KvItem key in keys.Items())
+            {
+                KvInvariant.Check(TryGet(key.Key.Span, View.Revision, out KvItem item), "a listed key does not exist");
+                yield return item;
+            }
+        }
+    }
+
+    /// <summary>Writes the whole state, whoever reads it, including history, in an order that depends only on the state.</summary>
+    /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
+    /// <exception cref="KvInvariantException">The state in memory is not the one that was applied; the written bytes are useless.</exception>
+    public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)
+    {
+        foreach (long writtenBytes in WriteSnapshotInSteps(target))
+        {
+            progress?.Invoke(writtenBytes);
+        }
+    }
+
+    /// <summary>Writes the same snapshot while it is enumerated, about 64 KiB per step, so that the caller can wait for the receiver between steps. Each
+    /// step returns the bytes written so far.</summary>
+    /// <exception cref="KvInvariantException">As for <see cref="WriteSnapshot"/>; thrown before the last step.</exception>
+    public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) => new SnapshotWriter(Store, View.Summary, target).Steps();
+
+    /// <summary>Ends the scope. Any thread may call it, also twice.</summary>
+    public void Dispose()
+    {
+        _isDisposed = true;
+        View.Readers.Remove(_registration);
+    }
+
+    internal void NoteProgress() => _hasProgress = true;
+
+    /// <summary>True if it has read since the last call.</summary>
+    internal bool TakeProgress()
+    {
+        (bool had, _hasProgress) = (_hasProgress, false);
+        return had;
+    }
+
+    private long FindFirstChange(long revision)
+    {
+        View.Demand(KeyRange.From(default));
+        ArgumentOutOfRangeException.ThrowIfLessThan(revision + 1, FirstChange);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(revision, View.Revision);
+        using StoreLock.Scope scope = Store.EnterRead(ChangeId.EndOf(revision));
+        return Store.FindEventAfter(ChangeId.EndOf(revision));
+    }
+
+    private StoreLock.Scope Enter(scoped ReadOnlySpan<byte> key, long revision)
+    {
+        View.Demand(key);
+        CheckRevision(revision);
+        return Store.EnterRead(ChangeId.EndOf(revision));
+    }
+
+    private void CheckRevision(long revision)
+    {
+        if (View.ReadabilityOf(revision) != RevisionReadability.Readable)
+        {
+            throw new ArgumentOutOfRangeException(nameof(revision),
+                string.Create(CultureInfo.InvariantCulture, $"Revision {revision} cannot be read: only {View.CompactedRevision} to {View.Revision} can."));
+        }
+    }
+}

@@ -1,0 +1,114 @@
+namespace RaftStore.Kv;
+
+/// <summary>Who reads, which decides how long a <see cref="KvReader"/> may keep compacted versions in memory.</summary>
+public enum ReaderKind
+{
+    /// <summary>A client's request. It loses them if it makes no progress for a while, or if memory is short.</summary>
+    Client,
+
+    /// <summary>A backup. It loses them only if memory is short.</summary>
+    Backup,
+
+    /// <summary>The node itself, which waits for no client. It never loses them.</summary>
+    Node,
+}
+
+/// <summary>A read could not go on, because its revision was compacted meanwhile and the versions are gone.</summary>
+public sealed class RevisionCompactedException(long revision)
+    : Exception(FormattableString.Invariant($"Revision {revision} was compacted while it was being read."));
+
+/// <summary>The open readers of a store. Nothing that one of them may read is reclaimed. Any thread.</summary>
+internal sealed class ReaderRegistry
+{
+    /// <summary>A reader loses its versions at this many strikes. It gets one for each check without progress.</summary>
+    private const int MaxStrikes = 8;
+
+    /// <summary>The strikes for each check while memory is short.</summary>
+    private const int StrikesIfShort = 4;
+
+    private readonly LinkedList<KvReader> _open = [];
+    private Action? _whenIdle;
+
+    /// <summary>Guards the list. Whoever opens a reader on the latest view holds it from before they take that view.</summary>
+    internal Lock Gate { get; } = new();
+
+    /// <summary>True once the store is disposed. Under <see cref="Gate"/>.</summary>
+    internal bool IsClosed { get; private set; }
+
+    internal void Add(LinkedListNode<KvReader> reader)
+    {
+        lock (Gate)
+        {
+            _open.AddLast(reader);
+        }
+    }
+
+    internal void Remove(LinkedListNode<KvReader> reader)
+    {
+        lock (Gate)
+        {
+            reader.List?.Remove(reader);
+        }
+
+        FreeIfIdle();
+    }
+
+    /// <summary>The oldest revision whose changes a reader needs, or this one if that is older.</summary>
+    internal long OldestNeeded(long revision)
+    {
+        lock (Gate)
+        {
+            foreach (KvReader reader in _open)
+            {
+                revision = Math.Min(revision, reader.FirstChange);
+            }
+
+            return revision;
+        }
+    }
+
+    /// <inheritdoc cref="KvStore.CheckReaders"/>
+    /// <param name="firstChange">Readers that need older changes than this keep garbage in memory.</param>
+    internal void Check(long firstChange, bool isMemoryShort)
+    {
+        lock (Gate)
+        {
+            for (LinkedListNode<KvReader>? node = _open.First, next; node is not null; node = next)
+            {
+                next = node.Next;
+                KvReader reader = node.Value;
+                bool isIdle = reader.Kind == ReaderKind.Client && !reader.TakeProgress();
+                bool holdsGarbage = reader.Kind != ReaderKind.Node && reader.FirstChange < firstChange;
+                reader.Strikes = holdsGarbage && (isMemoryShort || isIdle) ? reader.Strikes + (isMemoryShort ? StrikesIfShort : 1) : 0;
+                if (reader.Strikes >= MaxStrikes)
+                {
+                    _open.Remove(node);
+                }
+            }
+        }
+    }
+
+    /// <summary>Refuses new readers, and calls <paramref name="free"/> once the node's own have ended. The others fail at their next read.</summary>
+    internal void Close(Action free)
+    {
+        lock (Gate)
+        {
+            IsClosed = true;
+            _whenIdle = free;
+            foreach (KvReader reader in _open.Where(reader => reader.Kind != ReaderKind.Node).ToArray())
+            {
+                _open.Remove(reader);
+            }
+        }
+
+        FreeIfIdle();
+    }
+
+    private void FreeIfIdle()
+    {
+        if (Volatile.Read(ref _whenIdle) is not null && OldestNeeded(long.MaxValue) == long.MaxValue)
+        {
+            Interlocked.Exchange(ref _whenIdle, null)?.Invoke();
+        }
+    }
+}

@@ -1,0 +1,92 @@
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Kv.State;
+
+/// <summary>Sums over a set of versions. Adding or removing one is O(1), and the order does not matter.</summary>
+internal record struct VersionTotals
+{
+    // Versions that are neither live nor tombstones, and the tombstones with their keys.
+    private long _superseded;
+    private long _tombstones;
+    private long _tombstoneKeyBytes;
+    private long _liveBytes;
+
+    /// <summary>The sum of the versions' hashes, modulo 2^128.</summary>
+    internal UInt128 HashSum { get; private set; }
+
+    /// <summary>Bytes of keys and values. Each tombstone counts its key.</summary>
+    internal long StoredBytes { get; private set; }
+
+    /// <summary>The number of keys with a version, also deleted ones. The owner counts them.</summary>
+    internal long Keys { get; set; }
+
+    internal long LiveKeys { get; private set; }
+
+    internal readonly long Versions => LiveKeys + _superseded + _tombstones;
+
+    /// <summary>What the live versions count towards the quota since rules version 3, in bytes.</summary>
+    internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
+
+    /// <summary>What the other versions count since rules version 3, in bytes. A tombstone has no key of its own in memory.</summary>
+    internal readonly long HistoryCost
+        => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
+
+    /// <summary>What they count before rules version 3.</summary>
+    internal readonly long HistoryCostBeforeV3 => StoredBytes - _liveBytes + ((_superseded + _tombstones) * KvLimits.VersionOverheadBytesBeforeV3);
+
+    /// <summary>Adds a key's next version.</summary>
+    /// <param name="replacedBytes">Key and value of the live version that it replaces; 0 if there is none.</param>
+    internal void Add(in KvItemSpan version, int replacedBytes)
+    {
+        int bytes = version.KeyAndValue.Length;
+        HashSum = unchecked(HashSum + Hash(version));
+        StoredBytes += bytes;
+        if (replacedBytes > 0)
+        {
+            (LiveKeys, _liveBytes, _superseded) = (LiveKeys - 1, _liveBytes - replacedBytes, _superseded + 1);
+        }
+
+        if (version.Stamp.IsTombstone)
+        {
+            (_tombstones, _tombstoneKeyBytes) = (_tombstones + 1, _tombstoneKeyBytes + bytes);
+        }
+        else
+        {
+            (LiveKeys, _liveBytes) = (LiveKeys + 1, _liveBytes + bytes);
+        }
+    }
+
+    /// <summary>Removes a version that is not live.</summary>
+    internal void Remove(in KvItemSpan version)
+    {
+        HashSum = unchecked(HashSum - Hash(version));
+        StoredBytes -= version.KeyAndValue.Length;
+        if (version.Stamp.IsTombstone)
+        {
+            (_tombstones, _tombstoneKeyBytes) = (_tombstones - 1, _tombstoneKeyBytes - version.Key.Length);
+        }
+        else
+        {
+            _superseded--;
+        }
+    }
+
+    /// <summary>The hash of all replicated data of a version. The ordinal shares a word, so versions without one keep the hashes of earlier builds.</summary>
+    private static UInt128 Hash(in KvItemSpan version)
+    {
+        VersionStamp stamp = version.Stamp;
+        UInt128 content = Hash128.Of(version.KeyAndValue);
+        return Hash128.Of(
+        [
+            (ulong)(content >> 64),
+            (ulong)(content & ulong.MaxValue),
+            (ulong)version.Key.Length + ((ulong)stamp.Ordinal << 32),
+            (ulong)version.Value.Length,
+            (ulong)stamp.CreateRevision,
+            (ulong)stamp.ModRevision,
+            (ulong)stamp.Version,
+            unchecked((ulong)stamp.Lease),
+            (ulong)stamp.ClusterTimeMs,
+        ]);
+    }
+}

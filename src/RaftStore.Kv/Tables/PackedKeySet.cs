@@ -1,0 +1,104 @@
+using System.Buffers.Binary;
+using System.Collections;
+using System.Collections.Immutable;
+
+namespace RaftStore.Kv.Tables;
+
+/// <summary>An immutable set of keys in byte order, without an object per key: they are packed into pages, each key after its i32 length. A change copies one
+/// page.</summary>
+internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
+{
+    internal static readonly PackedKeySet Empty = new([], 0, 0);
+
+    /// <summary>A longer page is split, if it has several keys.</summary>
+    private const int PageBytes = 1024;
+
+    private static readonly Comparer<byte[]> ByFirstKey = Comparer<byte[]>.Create((left, right) => KeyAt(left, 0).SequenceCompareTo(KeyAt(right, 0)));
+
+    private readonly ImmutableList<byte[]> _pages;
+
+    private PackedKeySet(ImmutableList<byte[]> pages, int count, long bytes) => (_pages, Count, Bytes) = (pages, count, bytes);
+
+    /// <inheritdoc/>
+    public int Count { get; }
+
+    /// <summary>Bytes of all pages.</summary>
+    internal long Bytes { get; }
+
+    /// <summary>The smallest range with all keys; there must be one.</summary>
+    internal KeyRange Bounds => KeyRange.Between(KeyAt(_pages[0], 0).ToArray(), KeyRange.Only(KeysOf(_pages[^1]).Last()).End!.Value);
+
+    /// <summary>The set with a key that it does not have.</summary>
+    internal PackedKeySet Add(ReadOnlySpan<byte> key)
+    {
+        byte[] added = Pack(key);
+        if (Count == 0)
+        {
+            return new PackedKeySet([added], 1, added.Length);
+        }
+
+        (int number, byte[] page, int offset) = Find(added);
+        page = [.. page.AsSpan(0, offset), .. added, .. page.AsSpan(offset)];
+        int half = After(page, 0);
+        while (half < page.Length / 2 && After(page, half) < page.Length)
+        {
+            half = After(page, half);
+        }
+
+        ImmutableList<byte[]> pages = page.Length <= PageBytes
+            ? _pages.SetItem(number, page) : _pages.SetItem(number, page[..half]).Insert(number + 1, page[half..]);
+        return new PackedKeySet(pages, Count + 1, Bytes + added.Length);
+    }
+
+    /// <summary>The set without a key that it has.</summary>
+    internal PackedKeySet Remove(ReadOnlySpan<byte> key)
+    {
+        (int number, byte[] page, int offset) = Find(Pack(key));
+        KvInvariant.Check(offset < page.Length && KeyAt(page, offset).SequenceEqual(key), "a lease lacks one of its keys");
+        byte[] rest = [.. page.AsSpan(0, offset), .. page.AsSpan(After(page, offset))];
+        ImmutableList<byte[]> pages = rest.Length == 0 ? _pages.RemoveAt(number)
+            : number > 0 && _pages[number - 1].Length + rest.Length <= PageBytes / 2
+                ? _pages.SetItem(number - 1, [.. _pages[number - 1], .. rest]).RemoveAt(number)
+                : _pages.SetItem(number, rest);
+        return new PackedKeySet(pages, Count - 1, Bytes - sizeof(int) - key.Length);
+    }
+
+    /// <summary>Copies each key while it is enumerated.</summary>
+    public IEnumerator<byte[]> GetEnumerator() => _pages.SelectMany(KeysOf).GetEnumerator();
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private static byte[] Pack(ReadOnlySpan<byte> key)
+    {
+        byte[] packed = [0, 0, 0, 0, .. key];
+        BinaryPrimitives.WriteInt32LittleEndian(packed, key.Length);
+        return packed;
+    }
+
+    private static ReadOnlySpan<byte> KeyAt(byte[] page, int offset) => page.AsSpan((offset + sizeof(int))..After(page, offset));
+
+    private static int After(byte[] page, int offset) => offset + sizeof(int) + BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(offset));
+
+    private static IEnumerable<byte[]> KeysOf(byte[] page)
+    {
+        for (int offset = 0; offset < page.Length; offset = After(page, offset))
+        {
+            yield return KeyAt(page, offset).ToArray();
+        }
+    }
+
+    /// <summary>Where a packed key is, or belongs.</summary>
+    private (int Number, byte[] Page, int Offset) Find(byte[] packed)
+    {
+        int found = _pages.BinarySearch(packed, ByFirstKey);
+        int number = found >= 0 ? found : Math.Max(0, ~found - 1);
+        byte[] page = _pages[number];
+        int offset = 0;
+        while (offset < page.Length && KeyAt(page, offset).SequenceCompareTo(KeyAt(packed, 0)) < 0)
+        {
+            offset = After(page, offset);
+        }
+
+        return (number, page, offset);
+    }
+}

@@ -1,0 +1,50 @@
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv.Tests.State;
+
+public sealed class VersionTotalsTests
+{
+    private static readonly VersionStamp Stamp = new(2, 5, 3, 0, 77);
+
+    [Fact]
+    public void HashSum_FixedVersion_NeverChanges() => Assert.Equal("2fef9523f06f7706e33a579ea924c482", Hash("keyvalue", 3, Stamp).ToString("x32"));
+
+    [Fact]
+    public void HashSum_AnyFieldChanged_Differs()
+    {
+        VersionStamp[] stamps =
+        [
+            Stamp, Stamp with { CreateRevision = 1 }, Stamp with { ModRevision = 6 }, Stamp with { Version = 4 }, Stamp with { Lease = 1 },
+            Stamp with { ClusterTimeMs = 78 }, Stamp with { Ordinal = 1 },
+        ];
+        UInt128[] hashes =
+            [Hash("keyvalue", 4, Stamp), Hash("keyvaluf", 3, Stamp), Hash("kezvalue", 3, Stamp), .. stamps.Select(stamp => Hash("keyvalue", 3, stamp))];
+        Assert.Equal(hashes.Length, hashes.Distinct().Count());
+    }
+
+    [Fact]
+    public void Totals_KeyPutTwiceDeletedAndDropped_AreEmptyAgain()
+    {
+        KvItemSpan first = new("a1"u8, 1, new VersionStamp(1, 1, 1, 0, 0));
+        KvItemSpan second = new("a22"u8, 1, new VersionStamp(1, 2, 2, 0, 0));
+        KvItemSpan tombstone = new("a"u8, 1, new VersionStamp(0, 3, 0, 0, 0));
+        VersionTotals totals = default;
+        totals.Add(first, replacedBytes: 0);
+        totals.Add(second, replacedBytes: 2);
+        Assert.Equal((3 + 80, 2 + 80, 2 + 128), (totals.LiveCost, totals.HistoryCost, totals.HistoryCostBeforeV3));
+        totals.Add(tombstone, replacedBytes: 3);
+        Assert.Equal((0, 5 + 160 + 48, 6 + 384), (totals.LiveCost, totals.HistoryCost, totals.HistoryCostBeforeV3));
+        totals.Remove(tombstone);
+        totals.Remove(first);
+        totals.Remove(second);
+        Assert.Equal(default, totals);
+    }
+
+    private static UInt128 Hash(string keyAndValue, int keyBytes, VersionStamp stamp)
+    {
+        VersionTotals totals = default;
+        totals.Add(new KvItemSpan(System.Text.Encoding.ASCII.GetBytes(keyAndValue), keyBytes, stamp), replacedBytes: 0);
+        return totals.HashSum;
+    }
+}

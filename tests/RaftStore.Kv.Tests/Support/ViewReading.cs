@@ -1,0 +1,62 @@
+using System.Buffers;
+using RaftStore.Kv.Transactions;
+
+namespace RaftStore.Kv;
+
+/// <summary>Reads the keys of a view in one call, each in a read scope of its own.</summary>
+internal static class ViewReading
+{
+    extension(KvView view)
+    {
+        public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item)
+        {
+            using KvReader reader = view.OpenReader();
+            return reader.TryGet(key, revision, out item);
+        }
+
+        public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
+        {
+            using KvReader reader = view.OpenReader();
+            return reader.DeletedRevision(key, revision);
+        }
+
+        public (List<KvItem> Items, long Count, bool More) Answer(RangeQuery query)
+        {
+            using KvReader reader = view.OpenReader();
+            RangeCursor cursor = reader.Read(query);
+            return ([.. cursor.Items()], cursor.Count(), cursor.More);
+        }
+
+        public (List<KvItem> Items, long Count, bool More) List(KeyRange range, long revision, int limit = 0, bool reverse = false)
+            => revision == 0 && view.CompactedRevision == 0
+                ? ([], 0, false) : view.Answer(new RangeQuery(range) { Revision = revision == 0 ? -1 : revision, Limit = limit, IsDescending = reverse });
+
+        public List<KvItem> ItemsAt(long revision) => view.List(KeyRange.From(default), revision).Items;
+
+        public long Count(KeyRange range, long revision) => view.List(range, revision, limit: 1).Count;
+
+        public KvResult Read(KvTransaction transaction)
+        {
+            using KvReader reader = view.OpenReader();
+            return reader.Read(transaction);
+        }
+
+        public List<KvItem> ChangesAfter(long revision)
+        {
+            using KvReader reader = view.OpenReader();
+            List<KvItem> changes = [];
+            reader.VisitChanges(revision, (in KvChangeSpan change) =>
+            {
+                changes.Add(change.Item.ToItem());
+                return true;
+            });
+            return changes;
+        }
+
+        public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)
+        {
+            using KvReader reader = view.OpenReader();
+            reader.WriteSnapshot(target, progress);
+        }
+    }
+}
