@@ -1,98 +1,75 @@
 #!/usr/bin/env bash
-# Measures RaftStore beside etcd on this machine: three nodes each, the same load
-# from the same generator, in turns. It prints the median of the rounds.
+# Measures RaftStore beside etcd on this machine: three nodes each, driven in
+# turns by the same gRPC client. Writes raw JSON, tables and plots. It takes
+# about eight minutes on two cores. Nothing else should run meanwhile.
 #
-#   scripts/bench.sh [--clients 1,64,256] [--rounds 3] [--duration 3s] [LOAD…]
+#   scripts/bench.sh [--quick] [OPTION VALUE]…
 #
-# The loads are put, get and stale; all three by default. Without etcd (Debian's
-# etcd-server), it measures RaftStore alone. Nothing else should run meanwhile.
-# BASE_PORT (9700): the first of 110 ports.
+#   --quick          small defaults, to try the script in under a minute
+#   --out DIR        where the results go (bench/results)
+#   --keys N         keys in the filled store (1000000)
+#   --clients LIST   clients of the closed loop (1,64,256)
+#   --rates LIST     puts a second in the open loop (500,1000,…,16000)
+#   --watchers LIST  watchers of one prefix (1,10,100,1000)
+#   --rounds N       rounds, of which the median counts (3)
+#   --seconds S      length of a round (1.5); each rate runs three times as long
+#
+# ETCD       etcd 3.5 or later (the one on the PATH). Without etcd, or with
+#            ETCD=none, RaftStore is measured alone
+# RAFTSTORE  a server binary, such as a native build (this checkout's build)
+# DATA_DIR   a directory on the disk to measure (.build)
+# BASE_PORT  the first of 12 ports (9700)
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-clients=1,64,256 rounds=3 duration=3s loads=()
+out=$REPO/bench/results keys=1000000 clients=1,64,256 rates=500,1000,2000,4000,8000,16000 watchers=1,10,100,1000 rounds=3 seconds=1.5
+# A trial must not overwrite the published results.
+[[ " $* " != *" --quick "* ]] || out=$BUILD_DIR/bench-quick keys=5000 clients=1,64 rates=500,2000 watchers=1,10 rounds=1 seconds=0.2
+
+readonly NUMBER='[1-9][0-9]{0,8}'
 while (($# > 0)); do
   case $1 in
-    --clients | --rounds | --duration)
-      (($# > 1)) || die "$USAGE" "$1 needs a value; see scripts/bench.sh --help."
-      declare "${1#--}=$2"
-      shift
-      ;;
-    put | get | stale) loads+=("$1") ;;
+    --quick) shift && continue ;;
+    --out) pattern='.+' wanted="a directory" ;;
+    --keys) pattern='[1-9][0-9]{3,8}' wanted="a number from 1000" ;;
+    --rounds) pattern=$NUMBER wanted="a number from 1" ;;
+    --clients | --rates | --watchers) pattern="$NUMBER(,$NUMBER)*" wanted="numbers such as 1,10,100" ;;
+    --seconds) pattern="$NUMBER(\.[0-9]+)?|0\.[1-9][0-9]*" wanted="a number from 0.1" ;;
     -h | --help) usage && exit 0 ;;
-    *) die "$USAGE" "Unknown load '$1'; see scripts/bench.sh --help." ;;
+    *) die "$USAGE" "Unknown option '$1'; see scripts/bench.sh --help." ;;
   esac
-  shift
+  [[ ${2:-} =~ ^($pattern)$ ]] || die "$USAGE" "$1 needs $wanted, not '${2:-}'."
+  declare "${1#--}=$2"
+  shift 2
 done
-((${#loads[@]} > 0)) || loads=(put get stale)
-[[ $rounds =~ ^[1-9][0-9]?$ ]] || die "$USAGE" "--rounds must be a number from 1 to 99, not '$rounds'."
 
 base_port=${BASE_PORT:-9700}
-work=$(mktemp -d)
-etcd_pids=()
-kvctl() { "$REPO/scripts/kvctl" "$@"; }
-cluster() { DATA_DIR="$work/raftstore" BASE_PORT=$base_port "$REPO/scripts/cluster.sh" "$@"; }
+[[ $base_port =~ ^$NUMBER$ ]] && ((base_port <= 65524)) || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65524."
+server=${RAFTSTORE:-}
+[[ -z $server || (-f $server && -x $server) ]] || die "$USAGE" "RAFTSTORE=$server is not a program."
 
-stop_all() {
-  trap - EXIT
-  ((${#etcd_pids[@]} == 0)) || kill "${etcd_pids[@]}" 2>/dev/null || true
-  cluster wipe >/dev/null 2>&1 || true
-  wait
-  rm -rf "$work"
-}
-
-# Linux shares the processor between sessions first, so etcd's nodes get sessions of their own, as cluster.sh gives ours.
-start_etcd() {
-  local i founders=() client peer
-  for i in 1 2 3; do founders+=("e$i=http://127.0.0.1:$((base_port + 20 + i))"); done
-  for i in 1 2 3; do
-    client=http://127.0.0.1:$((base_port + 10 + i)) peer=http://127.0.0.1:$((base_port + 20 + i))
-    setsid etcd --name "e$i" --data-dir "$work/e$i" --initial-cluster "$(IFS=, && echo "${founders[*]}")" \
-      --listen-client-urls "$client" --advertise-client-urls "$client" \
-      --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" >"$work/e$i.log" 2>&1 &
-    etcd_pids+=($!)
-  done
-}
-
-# Prints the rate and the 99th percentile of one run against $1 (raftstore or etcd) with load $2 and $3 clients.
-measure() {
-  local first=$base_port
-  [[ $1 == raftstore ]] || first=$((base_port + 10))
-  kvctl bench "$2" --target "$1" --clients "$3" --duration "$duration" --warmup 1s -o json \
-    --endpoints "http://127.0.0.1:$((first + 1)),http://127.0.0.1:$((first + 2)),http://127.0.0.1:$((first + 3))" \
-    2>"$work/kvctl.log" >"$work/result" || die 1 "$1 could not be measured: $(tail -n 3 "$work/kvctl.log")"
-  sed -nE 's/.*"operationsPerSecond":([0-9.]+),"latencyMs":\{[^}]*"p99":([0-9.]+).*/\1 \2/p' "$work/result"
-}
-
-median() { sort -g | sed -n "$(((rounds + 1) / 2))p"; }
-
-compare() {
-  local load=$1 count=$2 round store
-  for ((round = 0; round < rounds; round++)); do
-    for store in "${stores[@]}"; do measure "$store" "$load" "$count" >>"$work/$store.$load.$count"; done
-  done
-  for store in "${stores[@]}"; do
-    printf '%s %s ' "$(cut -d' ' -f1 "$work/$store.$load.$count" | median)" "$(cut -d' ' -f2 "$work/$store.$load.$count" | median)"
-  done | awk -v load="$load" -v count="$count" \
-    '{ printf "%-6s %7d  %9.0f  %8.1f", load, count, $1, $2; if (NF > 2) printf "  %9.0f  %8.1f  %5.2f x", $3, $4, $1 / $3; print "" }'
-}
-
-trap stop_all EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
-stores=(raftstore)
-if command -v etcd >/dev/null 2>&1; then
-  stores+=(etcd)
-  start_etcd
-else
-  say "etcd is not installed, so this measures RaftStore alone."
+etcd=${ETCD:-$(command -v etcd || true)}
+install="Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH or set ETCD=path."
+if [[ $etcd == none ]]; then
+  etcd=
+elif [[ -z $etcd ]]; then
+  say "etcd was not found, so this measures RaftStore alone."$'\n'"$install"
+elif ! [[ $("$etcd" --version 2>/dev/null) =~ etcd\ Version:\ (([0-9]+)\.([0-9]+)[^[:space:]]*) ]]; then
+  die "$USAGE" "'$etcd --version' does not print a version of etcd."$'\n'"$install"
+elif ((BASH_REMATCH[2] * 100 + BASH_REMATCH[3] < 305)); then
+  die "$USAGE" "$etcd is etcd ${BASH_REMATCH[1]}, which is too old for a fair comparison."$'\n'"$install"$'\n'"ETCD=none measures RaftStore alone."
 fi
-cluster up >/dev/null
-say "Warming up …"
-for store in "${stores[@]}"; do measure "$store" put 64 >/dev/null; done
-printf '%-6s %7s  %9s  %8s' load clients ops/s "p99 ms"
-((${#stores[@]} == 1)) || printf '  %9s  %8s  %7s' "etcd's" "p99 ms" ratio
-echo
-for load in "${loads[@]}"; do
-  for count in ${clients//,/ }; do compare "$load" "$count"; done
-done
+
+require_dotnet
+if [[ -z $server ]]; then
+  ensure_product_built
+  server=$(readlink -f "$BUILD_DIR/current")/raftstore/raftstore.dll
+fi
+say "Building the benchmark …"
+project=$REPO/bench/RaftStore.VersusEtcd
+with_build_lock quietly dotnet_build "$project" -c Release || die "$WRAPPER_FAILED" "The build failed; its output is above."
+
+# The data does not go to the temporary directory: that is often in memory, where a sync costs nothing.
+exec dotnet "$project/bin/Release/net10.0/RaftStore.VersusEtcd.dll" \
+  "{\"keys\":$keys,\"clients\":[$clients],\"rates\":[$rates],\"watchers\":[$watchers],\"rounds\":$rounds,\"seconds\":$seconds}" \
+  "$out" "${DATA_DIR:-$BUILD_DIR}" "$base_port" "$server" "$etcd"

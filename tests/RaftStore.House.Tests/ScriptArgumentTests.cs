@@ -12,6 +12,8 @@ public sealed class ScriptArgumentTests : IDisposable
         => File.CreateSymbolicLink(Path.Combine(_programs.FullName, "dotnet"), "/bin/false");
 
     [Theory]
+    [InlineData("bench.sh", "--nosuch")]
+    [InlineData("bench.sh", "--quick", "--clients", "1,,2")]
     [InlineData("check.sh", "quick")]
     [InlineData("test.sh", "Nosuch")]
     [InlineData("test.sh", "Storage", "Nosuch")]
@@ -29,6 +31,7 @@ public sealed class ScriptArgumentTests : IDisposable
     }
 
     [Theory]
+    [InlineData("bench.sh")]
     [InlineData("check.sh")]
     [InlineData("test.sh")]
     [InlineData("fuzz.sh")]

@@ -1,0 +1,67 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using Grpc.Core;
+using RaftStore.VersusEtcd;
+
+if (args is not [string json, string output, string dataRoot, string port, string server, string etcd])
+{
+    Console.Error.WriteLine("Run scripts/bench.sh, which starts this program.");
+    return 2;
+}
+
+Settings settings = JsonSerializer.Deserialize<Settings>(json, Results.Json)!;
+int basePort = int.Parse(port, CultureInfo.InvariantCulture);
+Store[] stores = [Store.RaftStore(server, basePort), .. etcd.Length > 0 ? [Store.Etcd(etcd, basePort + Store.PortCount)] : Array.Empty<Store>()];
+Cluster[] clusters = [.. stores.Select(store => new Cluster(store, Path.Combine(dataRoot, $"bench-{Environment.ProcessId}-{store.Name}")))];
+
+// The nodes have sessions of their own, so a Ctrl-C does not reach them.
+PosixSignal? signalled = null;
+void Stop(PosixSignalContext? context)
+{
+    signalled ??= context?.Signal;
+    Array.ForEach(clusters, cluster => cluster.Dispose());
+}
+
+using PosixSignalRegistration interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
+using PosixSignalRegistration terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
+using PosixSignalRegistration hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Stop);
+
+List<Sample> samples = [];
+bool isComplete = false;
+try
+{
+    Directory.CreateDirectory(output);
+    Directory.CreateDirectory(dataRoot);
+    await new Comparison(settings, clusters, samples).RunAsync();
+    isComplete = true;
+}
+catch (Exception) when (signalled is not null)
+{
+    Stop(null);
+    return 130;
+}
+catch (Exception e)
+{
+    // Nothing is rethrown: an unhandled exception would leave the nodes running.
+    bool isExpected = e is IOException or InvalidDataException or UnauthorizedAccessException or RpcException;
+    Console.Error.WriteLine($"The benchmark failed: {(isExpected ? e.Message : e)}");
+}
+
+Stop(null);
+if (samples.Count > 0)
+{
+    Report.Write(new(DateOnly.FromDateTime(DateTime.UtcNow), Machine(), settings, [.. stores.Select(store => store.Info)], samples, isComplete), output);
+    Console.WriteLine($"The results are in {Path.Combine(output, Report.PageName)}");
+}
+
+return isComplete ? 0 : 1;
+
+string Machine()
+{
+    string? cpu = File.ReadLines("/proc/cpuinfo").FirstOrDefault(line => line.StartsWith("model name", StringComparison.Ordinal))?.Split(':', 2)[1].Trim();
+    return $"{Environment.ProcessorCount} cores ({cpu ?? RuntimeInformation.OSArchitecture.ToString()}), "
+        + $"{GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / (double)(1 << 30):F0} GiB of memory, "
+        + $"data on {new DriveInfo(Path.GetFullPath(dataRoot)).DriveFormat}, "
+        + $"{RuntimeInformation.OSDescription}, Linux {Environment.OSVersion.Version.ToString(2)}, {RuntimeInformation.FrameworkDescription}";
+}
