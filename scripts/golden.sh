@@ -75,10 +75,18 @@ round() {
   call ada PUT "/v1/kv/ada/session/$1" one "Idempotency-Key: $session.1"
   call ada PUT "/v1/kv/ada/session/$1" two "Idempotency-Key: $session.2"
 
+  # A remembered result that only names its range, and history that gives way to puts.
+  call root PUT "/v1/kv/many/[1-1001]" "$1"
+  call root POST /v1/txn '{"encoding":"utf8","success":[{"delete":{"prefix":"many/","prev":true}}]}' "Idempotency-Key: many-$1"
+  call root PATCH /v1/cluster/settings '{"quotaBytes":1048576}'
+  call root PUT "/v1/kv/large/[1-4]?ttl=87600h" "$(printf '%060000d' "$1")"
+  for _ in 1 2 3; do call root PUT "/v1/kv/large/[1-4]" "$(printf '%060000d' "$1")"; done
+  call root PATCH /v1/cluster/settings '{"quotaBytes":1073741824}'
+
   call ada POST /v1/auth/login '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'
-  call root POST /v1/compact '{"revision":'"$1"'00}'
+  call root POST /v1/compact '{"revision":'"$(($(call root GET /v1/status | field revision) - 3))"'}'
   while call root GET /v1/kv/ttl/short | grep -q expires; do sleep 0.2; done
 }
 

@@ -139,7 +139,7 @@ public sealed class RaftStoreClient : IDisposable
     }
 
     /// <summary>Deletes every key of a range in one revision.</summary>
-    /// <exception cref="RaftStoreException">Status 413: the range holds more keys than the setting <c>rangeKeysMax</c> allows; none was deleted.</exception>
+    /// <exception cref="RaftStoreException">Status 413: the range holds more keys than the setting <c>rangeKeysMax</c>, if set; none was deleted.</exception>
     /// <exception cref="ArgumentException">The range is <see cref="KeyRange.All"/>.</exception>
     public async Task<DeleteResult> DeleteRangeAsync(KeyRange range, CancellationToken cancellationToken = default)
     {

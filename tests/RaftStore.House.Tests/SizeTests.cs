@@ -17,6 +17,14 @@ public sealed class SizeTests
             .SelectMany(path => LongLines(Repository.Read(path)).Select(line => $"{path}:{line}: above {LineCharactersMax} characters")));
     }
 
+    [Fact]
+    public void UnsafeCode_OfTheStateMachine_IsInOneFile()
+    {
+        IEnumerable<string> files = Repository.Files(".cs").Where(path => path.StartsWith("src/RaftStore.Kv/", StringComparison.Ordinal));
+
+        Assert.Equal(["src/RaftStore.Kv/Memory/NativeSegment.cs"], files.Where(path => Repository.Read(path).Contains(" unsafe ", StringComparison.Ordinal)));
+    }
+
     // --help prints the comment at the top of a script.
     [Fact]
     public void HelpOfScripts_Lines_FitATerminal()

@@ -59,7 +59,7 @@ public sealed class KvStoreRetentionTests
         }
 
         // Eight replaced versions of 1,129 bytes fit below the limit; a ninth does not.
-        Assert.Equal(8 * (1 + ValueBytes + KvLimits.VersionOverheadBytes), state.HistoryBytes);
+        Assert.Equal(8 * (1 + ValueBytes + KvLimits.VersionOverheadBytesBeforeV3), state.HistoryBytes);
         Assert.Equal(1 + 100 - 8, store.Current.CompactedRevision);
         Assert.Equal(9 * (1 + ValueBytes), store.Current.StoredBytes);
     }
@@ -116,12 +116,12 @@ public sealed class KvStoreRetentionTests
 
         Apply(store, 0, DeleteRangeCommand.Encode(KeyRange.From(default)));
         Apply(store, 0, CompactCommand.Encode(52));
-        Assert.Equal((99, 52, 50), (EventCount(state), store.Current.CompactedRevision, state.Totals.Versions));
+        Assert.Equal((99, 52, 50), (EventCount(state), store.Current.CompactedRevision, state.Totals.Keys));
         ApplyEmpty(store, 49);
         Assert.Equal((50, 51, 0), (EventCount(state), state.DroppedRevision, state.OwedTrims));
         ApplyEmpty(store, 1);
         Assert.Equal((0, 52, 49), (EventCount(state), state.DroppedRevision, state.OwedTrims));
-        Assert.Equal((0, 0), (state.Totals.Versions, store.Current.StoredBytes));
+        Assert.Equal((0, 0), (state.Totals.Keys, store.Current.StoredBytes));
 
         // A put drops two: its own share and the spare one.
         Apply(store, 0, PutCommand.Encode("x"u8, "v"u8));
@@ -144,7 +144,7 @@ public sealed class KvStoreRetentionTests
             Apply(store, 0, PutCommand.Encode(Bytes.Of(i % 2 == 0 ? "even" : "odd"), Bytes.Numbered("v", i)));
         }
 
-        KvView before = store.Current;
+        using KvReader before = store.OpenReader()!;
         KvResult result = store.Apply(++_index, 0, CompactCommand.Encode(16));
         store.Publish();
         Assert.Equal(new KvResult(KvStatus.Done, 21, 0, 0, null), result);

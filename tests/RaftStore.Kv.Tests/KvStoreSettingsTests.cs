@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
@@ -32,7 +33,7 @@ public sealed class KvStoreSettingsTests
         HashSet<string> hashes = [];
         foreach (KvSetting setting in KvSetting.All)
         {
-            KvStore store = new();
+            KvStore store = new(new KvState(KvLimits.Default) { Rules = RulesVersion.Latest });
             long value = setting.ValueIn(new KvLimits()) == setting.Least ? setting.Most : setting.Least;
             store.Apply(1, 0, SettingsCommand.Encode([new KvSettingChange(setting, value)]));
             store.Publish();
@@ -40,7 +41,7 @@ public sealed class KvStoreSettingsTests
             Assert.True(hashes.Add(store.Current.Hash), setting.Name);
         }
 
-        KvStore untouched = new();
+        KvStore untouched = new(new KvState(KvLimits.Default) { Rules = RulesVersion.Latest });
         untouched.Apply(1, 0, []);
         untouched.Publish();
         Assert.True(hashes.Add(untouched.Current.Hash));
@@ -49,6 +50,7 @@ public sealed class KvStoreSettingsTests
     [Fact]
     public void Snapshot_ChangedSettings_IncludesThem()
     {
+        Apply(new UpgradeRulesCommand(RulesVersion.Latest).Encode().ToArray());
         Change([.. KvSetting.All.Select(setting => (setting.Name, setting.Least))]);
         ArrayBufferWriter<byte> bytes = new();
         _store.Current.WriteSnapshot(bytes);

@@ -71,11 +71,12 @@ public sealed class NodeHistoryTests
         TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         WriteMany(cluster, node, 1_500);
+        cluster.Await(node.Replica.WriteAsync(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyAge")!, 600_000)]), cluster.NowMs + 1000));
         cluster.Run(60_000);
         Assert.Equal(0, node.Replica.View!.CompactedRevision);
-        Assert.InRange(node.Status.AppliedIndex, 1_500, 1_500 + 2);
+        Assert.InRange(node.Status.AppliedIndex, 1_500, 1_500 + 3);
 
-        cluster.Run((int)KvLimits.Default.HistoryAgeMs);
+        cluster.Run(600_000);
         Assert.Equal(501, node.Replica.View!.CompactedRevision);
         long index = node.Status.AppliedIndex;
         cluster.Run(60_000);

@@ -62,6 +62,11 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="InlineBudget.Read"/>.</summary>
     internal KvResult Read(in RangeQuery query)
     {
+        if (query.Revision != 0 && !new RevisionLimits(state.CompactedRevision, state.Revision).Allow(query.Revision))
+        {
+            return Unchanged(query.Revision > state.Revision ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted);
+        }
+
         InlineBudget budget = Inline;
         KvResult result = budget.Read(state.Versions, query, ChangeId.Latest, state.LastChange);
         Inline = budget;

@@ -47,6 +47,9 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         }
     }
 
+    /// <summary>Asks the processor to load the start of a record into its cache.</summary>
+    internal void Prefetch(long address) => _segments[(int)(address >> OffsetBits)]!.Memory.Prefetch((int)(address & (DefaultSegmentBytes - 1)));
+
     /// <summary>Adds a record, which the caller then fills.</summary>
     /// <returns>Its address, below 2^43.</returns>
     internal long Allocate(int length) => Allocate(length, ref _headForNew);

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace RaftStore.Kv.Memory;
 
@@ -37,6 +38,15 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 
     /// <summary>Its bytes. The span must not be used after <see cref="Dispose"/>.</summary>
     internal Span<byte> Bytes => new(_start, Length);
+
+    /// <summary>Asks an x86 processor to load three cache lines. This is only a hint, which cannot fault.</summary>
+    internal void Prefetch(int offset)
+    {
+        for (int line = 0; Sse.IsSupported && line < 3; line++)
+        {
+            Sse.Prefetch0(_start + offset + (line * 64));
+        }
+    }
 
     /// <summary>Asks Linux for transparent huge pages. They save page faults and TLB misses, and make the whole block resident at once.</summary>
     internal void PreferHugePages() => _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)Length, HugePages) : 0;

@@ -11,6 +11,9 @@ internal struct KeyHeads()
     private int _count;
     private HeadArray _heads;
 
+    /// <summary>True if all heads begin with the same two bytes, which had better be in the prefix.</summary>
+    internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
+
     /// <summary>The entries that can only be told from a key by comparing it. All before them are smaller, and all after them larger.</summary>
     internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
     {
@@ -47,6 +50,13 @@ internal struct KeyHeads()
         _heads[position] = HeadOf(key);
         _count++;
         return true;
+    }
+
+    /// <summary>Moves the entries from a position on to an empty node.</summary>
+    internal void Split(int position, ref KeyHeads right)
+    {
+        _heads[position.._count].CopyTo(right._heads);
+        (right._prefix, right._count, _count) = (_prefix, _count - position, position);
     }
 
     internal void Remove(int position) => _heads[(position + 1).._count--].CopyTo(_heads[position..]);

@@ -73,6 +73,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     /// <summary>Passes the key that has a version at a position.</summary>
     private bool TryPass(IndexCursor at, ItemVisitor visitor, ref long bytes)
     {
+        store.Index.PrefetchAfter(at);
         KeyVersion version = store[at.Slot.Address];
         KvItemSpan item = version.AsSpan();
         ReadOnlySpan<byte> key = item.Key;

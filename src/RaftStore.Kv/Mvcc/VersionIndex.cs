@@ -14,6 +14,8 @@ internal sealed class VersionIndex(Arena arena)
     /// <summary>How many slots <see cref="SeekFrom"/> tries before it searches from the root.</summary>
     private const int NearSlots = 6;
 
+    private const int PrefetchSlots = 8;
+
     private long _leaves = 1;
 
     internal IndexNode Root { get; private set; } = new LeafNode();
@@ -68,6 +70,17 @@ internal sealed class VersionIndex(Arena arena)
         }
 
         return Seek(key, id).Normalized;
+    }
+
+    /// <summary>Starts to load the version that a forward scan reaches a few steps after a position.</summary>
+    internal void PrefetchAfter(IndexCursor at)
+    {
+        int ahead = at.Position + PrefetchSlots;
+        (LeafNode? leaf, int position) = ahead < at.Leaf.Count ? (at.Leaf, ahead) : (at.Leaf.Next, ahead - at.Leaf.Count);
+        if (position < leaf?.Count)
+        {
+            arena.Prefetch(leaf.Slots[position].Address);
+        }
     }
 
     /// <summary>Adds a slot at a position from <see cref="Seek"/> or <see cref="End"/>.</summary>
@@ -160,12 +173,6 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
-    private void Rebuild(IndexNode node)
-    {
-        node.Recount();
-        RebuildHeads(node);
-    }
-
     private void RebuildHeads(IndexNode node)
     {
         int count = node is LeafNode ? node.Count : node.Count - 1;
@@ -184,6 +191,15 @@ internal sealed class VersionIndex(Arena arena)
         _leaves++;
         right.Splice(0, 0, left.Slots[position..]);
         left.Splice(position, right.Count);
+        left.Heads.Split(position, ref right.Heads);
+        foreach (LeafNode half in (ReadOnlySpan<LeafNode>)[left, right])
+        {
+            if (half.Heads.IsPrefixTooShort)
+            {
+                RebuildHeads(half);
+            }
+        }
+
         KeyVersion first = new(arena, right.Slots[0].Address);
         int common = KeyVersion.KeyAt(arena, left.Slots[^1].Address).CommonPrefixLength(first.Key);
         AddSibling(left, right, common < first.Key.Length ? (first.Key[..(common + 1)].ToArray(), default) : (first.Key.ToArray(), first.Stamp.Id));
@@ -197,8 +213,8 @@ internal sealed class VersionIndex(Arena arena)
             parent.Recount();
         }
 
-        Rebuild(left);
-        Rebuild(right);
+        left.Recount();
+        right.Recount();
         int position = parent.PositionOf(left);
         right.Parent = parent;
         parent.Children.Insert(position + 1, right);
@@ -213,6 +229,8 @@ internal sealed class VersionIndex(Arena arena)
             sibling.Separators.AddRange(parent.Separators[Half..]);
             parent.Children.RemoveRange(Half, Half);
             parent.Separators.RemoveRange(Half - 1, Half);
+            RebuildHeads(parent);
+            RebuildHeads(sibling);
             AddSibling(parent, sibling, middle);
         }
     }
@@ -238,7 +256,8 @@ internal sealed class VersionIndex(Arena arena)
                 break;
         }
 
-        Rebuild(parent.Children[position]);
+        parent.Children[position].Recount();
+        RebuildHeads(parent.Children[position]);
         RemoveChild(parent, position + 1);
         return true;
     }

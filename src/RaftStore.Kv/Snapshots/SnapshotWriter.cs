@@ -91,6 +91,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         IndexCursor at = store.Index.Seek(_key, _after).Normalized;
         for (int i = 0; at.HasSlot; i++)
         {
+            store.Index.PrefetchAfter(at);
             KeyVersion version = store[at.Slot.Address];
             if (_versionsLeft == 0 && BeginKey(version, at) is var first && first != at)
             {

@@ -6,15 +6,15 @@ namespace RaftStore.Kv.Transactions;
 
 /// <summary>The keys that operations of a transaction change. A revision changes each key at most once, so no key may be put twice, or put and deleted. Two
 /// deletes may overlap, and so may the two branches of a transaction, because only one of them is carried out.</summary>
-internal sealed class ChangedKeys
+internal sealed class ChangedKeys(int expectedPuts)
 {
-    private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = [];
+    private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = new(expectedPuts);
     private readonly List<(KeyRange Range, Branch Branch)> _deletes = [];
 
     /// <summary>Returns what is wrong, or null. O(n log n), unless many operations name the same key.</summary>
     internal static string? Check(TransactionPlan plan)
     {
-        ChangedKeys keys = new();
+        ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
         keys.Add(plan, parent: null);
         return keys.FindConflict() is { } key
             ? FormattableString.Invariant($"a transaction changes the key '{System.Text.Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, 100)])}' twice")

@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Transactions;
 /// <summary>One operation of a decoded transaction.</summary>
 /// <param name="Command">Its command.</param>
 /// <param name="Nested">The decoded command if it is a transaction.</param>
-internal sealed record PlannedOperation(ReadOnlyMemory<byte> Command, TransactionPlan? Nested);
+internal readonly record struct PlannedOperation(ReadOnlyMemory<byte> Command, TransactionPlan? Nested);
 
 /// <summary>A decoded transaction.</summary>
 internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] Success, PlannedOperation[] Failure)

@@ -84,7 +84,8 @@ internal static class SettingDefinitions
         new("quota", "SIZE",
             "The largest store that this node can hold: 16KiB to 1TiB. When it is reached, the whole cluster is read-only until you end that, as in etcd. "
             + "Default: none; only the cluster's setting quotaBytes applies, which accepts puts again as soon as there is room."),
-        new("snapshot-log-size", "SIZE", "Takes a snapshot once the log is longer than this and than the last snapshot: 64KiB to 1TiB. Default: 256MiB."),
+        new("snapshot-log-size", "SIZE",
+            "Takes a snapshot once the log is longer than this and than the last snapshot, or would be slow to replay: 64KiB to 1TiB. Default: 256MiB."),
         new("kept-log-size", "SIZE",
             "How much log a leader keeps for members that are behind: 0 to 1TiB. A member that needs more gets a snapshot. Default: 1GiB."),
         new("rate-limit", "NUMBER",

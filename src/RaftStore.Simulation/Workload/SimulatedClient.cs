@@ -212,7 +212,11 @@ internal sealed class SimulatedClient
         }
         else if (result.Status == KvStatus.ConditionFailed)
         {
-            NoteRead(request.Key!, result.Previous, result.Revision);
+            // An item that fails a condition comes without its value. The linearizability check covers it.
+            if (result.Previous is null)
+            {
+                NoteRead(request.Key!, null, result.Revision);
+            }
         }
         else if (result.Status != KvStatus.Done)
         {

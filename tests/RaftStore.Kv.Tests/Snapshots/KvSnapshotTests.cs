@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using System.Text;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 using static RaftStore.Kv.Tests.Support.SnapshotBytes;
 
@@ -39,7 +40,8 @@ public sealed class KvSnapshotTests
     [InlineData("c", "12345678")]
     public void WriteSnapshot_BitFlippedInMemory_ThrowsAtEnd(string key, string value)
     {
-        KvStore store = new();
+        KvState state = new(KvLimits.Default);
+        KvStore store = new(state);
         foreach ((string other, long index) in new[] { ("a", 1L), ("b", 2L), ("c", 3L) })
         {
             store.Apply(index, 10, PutCommand.Encode(Encoding.UTF8.GetBytes(other), Encoding.UTF8.GetBytes(other == key ? value : "other")));
@@ -47,11 +49,7 @@ public sealed class KvSnapshotTests
 
         store.Publish();
         Assert.NotEmpty(Write(store.Current));
-        KeyRange all = KeyRange.From(default);
-        KvItem item = store.Current.List(all, store.Current.Revision, 10, reverse: false)
-            .Items.Single(item => Encoding.UTF8.GetString(item.Key.Span) == key);
-        Memory<byte> bytes = MemoryMarshal.AsMemory(item.Value.IsEmpty ? item.Key : item.Value);
-        ref byte last = ref bytes.Span[^1];
+        ref byte last = ref MemoryMarshal.GetReference(state.Versions.Find(Encoding.UTF8.GetBytes(key)).Live!.Value.AsSpan().KeyAndValue[^1..]);
         last ^= 0x20;
 
         Assert.Throws<KvInvariantException>(() => Write(store.Current));
@@ -255,21 +253,22 @@ public sealed class KvSnapshotTests
     {
         KvStore store = Bytes.Store(BriefHistory);
         (long Time, byte[] Command)[] log = Log(61, 1_000);
-        List<(KvView View, byte[] Bytes)> held = [];
+        List<(KvReader Reader, byte[] Bytes)> held = [];
         for (int index = 1; index <= log.Length; index++)
         {
             store.Apply(index, log[index - 1].Time, log[index - 1].Command);
             store.Publish();
             if (index % 100 == 0)
             {
-                held.Add((store.Current, Write(store.Current)));
+                held.Add((store.OpenReader()!, Write(store.Current)));
             }
         }
 
-        foreach ((KvView view, byte[] bytes) in held)
+        foreach ((KvReader reader, byte[] bytes) in held)
         {
-            Assert.Equal(bytes, Write(view));
-            Assert.Equal(view.Hash, Load(bytes).Current.Hash);
+            Assert.Equal(bytes, Write(reader.View));
+            Assert.Equal(reader.View.Hash, Load(bytes).Current.Hash);
+            reader.Dispose();
         }
     }
 

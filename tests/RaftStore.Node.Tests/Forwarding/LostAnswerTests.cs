@@ -35,7 +35,7 @@ public sealed class LostAnswerTests
         TestCluster cluster = new(3);
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Await(cluster.Write(leader, "large", new string('x', 1 << 20)));
-        byte[] put = PutCommand.Encode("large"u8, "v"u8, new KvCondition(KvConditionKind.NotExists, 0), wantsPrevious: true);
+        byte[] put = new PutCommand("large"u8, [], wantsPrevious: true) { KeepsValue = true }.Encode().ToArray();
 
         ValueTask<WriteOutcome>[] writes =
             [.. Enumerable.Range(0, 200).Select(_ => follower.Replica.WriteAsync(put, cluster.NowMs + TestCluster.WriteTimeoutMs))];

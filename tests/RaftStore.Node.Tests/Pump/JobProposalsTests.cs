@@ -23,7 +23,7 @@ public sealed class JobProposalsTests
         cluster.RunUntil(
             () =>
             {
-                proposed += QuotaOf(leader) == KvLimits.Default.QuotaBytes && job.TryPropose(Change(2 << 20)) ? 1 : 0;
+                proposed += QuotaOf(leader) == KvLimits.None && job.TryPropose(Change(2 << 20)) ? 1 : 0;
                 return QuotaOf(leader) == 2 << 20;
             },
             "the job's command is applied");
@@ -63,7 +63,7 @@ public sealed class JobProposalsTests
         Assert.Equal(AdminResult.Done, cluster.Await(transfer).Result);
         cluster.RunUntil(() => job.IsFree, "it leads again");
 
-        Assert.Equal(KvLimits.Default.QuotaBytes, QuotaOf(old));
+        Assert.Equal(KvLimits.None, QuotaOf(old));
         Assert.True(job.TryPropose(Change(3 << 20)));
         cluster.RunUntil(() => QuotaOf(old) == 3 << 20, "the command is applied");
     }

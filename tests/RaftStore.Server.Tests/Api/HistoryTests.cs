@@ -159,7 +159,7 @@ public sealed class HistoryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Stream_CompactedMeanwhile_EndsWithAnErrorLine()
+    public async Task Stream_NotReadAndCompactedMeanwhile_EndsWithAnErrorLine()
     {
         // More than fits into all buffers between the store and a client that does not read.
         string value = new('v', 1 << 20);
@@ -172,8 +172,13 @@ public sealed class HistoryTests : IAsyncLifetime
             "/v1/kv?prefix=k")
         { Headers = { Accept = { new MediaTypeWithQualityHeaderValue("application/x-ndjson") } } };
         using HttpResponseMessage answer = await Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-        long revision = await PutAsync("k00", "changed");
+        await Client.DeleteAsync("/v1/kv?prefix=k");
+        long revision = await PutAsync("other", "v");
         Assert.True((await CompactAsync($$"""{"revision":{{revision}}}""")).IsSuccessStatusCode);
+        await TestServer.UntilAsync(
+            async () => JsonNode.Parse(await Client.GetStringAsync("/v1/status"))!["memory"]!["parts"]! is var parts
+                && (long)parts["state"]! + (long)parts["history"]! + (long)parts["reclaimable"]! < 10 << 20,
+            "the idle client has lost its versions");
 
         string[] lines = (await answer.Content.ReadAsStringAsync()).Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.InRange(lines.Length, 2, 40);

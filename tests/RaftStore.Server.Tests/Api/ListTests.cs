@@ -207,7 +207,7 @@ public sealed class ListTests(OneNode node)
         await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await node.Client.DeleteAsync("/v1/kv" + query));
 
     [Fact]
-    public async Task DeleteRange_TooManyKeys_Is413AndDeletesNothing()
+    public async Task DeleteRange_MoreThan10000Keys_IsOneRevision()
     {
         string prefix = OneNode.Key();
         foreach (int[] some in Enumerable.Range(0, Kv.KvCommand.RangeKeysMax + 1).Chunk(256))
@@ -215,10 +215,12 @@ public sealed class ListTests(OneNode node)
             await Task.WhenAll(some.Select(number => node.PutAsync($"{prefix}{number:D5}", "")));
         }
 
-        await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
-        Assert.Equal(Kv.KvCommand.RangeKeysMax + 1, (int)(await ListAsync($"prefix={prefix}&count_only=true"))["count"]!);
-        await node.Client.DeleteAsync($"/v1/kv/{prefix}00000");
-        Assert.Equal(Kv.KvCommand.RangeKeysMax, (int)(await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}")))["deleted"]!);
+        JsonNode done = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
+
+        Assert.Equal(Kv.KvCommand.RangeKeysMax + 1, (int)done["deleted"]!);
+        long before = (long)done["revision"]! - 1;
+        Assert.Equal(Kv.KvCommand.RangeKeysMax + 1, (int)(await ListAsync($"prefix={prefix}&count_only=true&revision={before}"))["count"]!);
+        Assert.Equal(0, (int)(await ListAsync($"prefix={prefix}&count_only=true"))["count"]!);
     }
 
     [Fact]

@@ -14,15 +14,20 @@ public sealed class SettingsApiTests : IAsyncLifetime
 
     private TestServer _server = null!;
 
-    public async Task InitializeAsync() => _server = await TestServer.StartReadyAsync(("request-timeout", "1m"));
+    public async Task InitializeAsync()
+    {
+        _server = await TestServer.StartReadyAsync(("request-timeout", "1m"), ("max-memory", "1GiB"));
+        await TestServer.UntilAsync(
+            async () => (await _server.Client.GetStringAsync(Path)).Contains("704643072", StringComparison.Ordinal), "the quota follows the memory");
+    }
 
     public async Task DisposeAsync() => await _server.DisposeAsync();
 
     [Fact]
     public async Task Get_NewCluster_ShowsAllSettings()
     {
-        const string Fresh = """{"quotaBytes":8589934592,"keyBytesMax":4096,"valueBytesMax":1048576,"rangeKeysMax":"""
-            + """10000,"historyAge":"10m","historyPercent":25,"historyRevisionsMin":1000,"readOnly":0,"clientLeasesMax":0}""";
+        const string Fresh = """{"quotaBytes":704643072,"keyBytesMax":4096,"valueBytesMax":1048576,"rangeKeysMax":"""
+            + """0,"historyAge":"none","historyPercent":25,"historyRevisionsMin":1000,"readOnly":0,"clientLeasesMax":0}""";
 
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path));
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path + "?consistency=stale"));
@@ -129,10 +134,8 @@ public sealed class SettingsApiTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.NotFound, (await _server.Client.GetAsync("/v1/kv/c")).StatusCode);
         Assert.Equal(HttpStatusCode.OK, (await _server.Client.DeleteAsync("/v1/kv/a")).StatusCode);
 
-        // Its history still counts until it is dropped, which is soon if none is kept.
-        await ProblemAssert.IsAsync(ProblemType.QuotaReached, await PutAsync("b", 600_000));
-        await PatchAsync("""{"historyAge":"0s","historyRevisionsMin":0}""");
-        await TestServer.UntilAsync(async () => (await PutAsync("b", 600_000)).IsSuccessStatusCode, "the history is dropped");
+        // Its history gives way.
+        Assert.Equal(HttpStatusCode.OK, (await PutAsync("b", 600_000)).StatusCode);
     }
 
     [Fact]

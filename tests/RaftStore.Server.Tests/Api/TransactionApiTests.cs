@@ -182,7 +182,7 @@ public sealed class TransactionApiTests(OneNode node)
     [InlineData("""{"success":[{"put":{"key":"a","value":""}}]}""", "\"key\" is not base64")]
     [InlineData("""{"success":[{"put":{"key":"YQ==","value":"","prev":1}}]}""", "\"prev\" must be true or false")]
     [InlineData("""{"success":[{"get":{"key":"YQ==","prefix":"YQ=="}}]}""", "exactly one of \"key\", \"prefix\"")]
-    [InlineData("""{"success":[{"get":{"key":"YQ==","limit":0}}]}""", "\"limit\" must be from 1 to 10000")]
+    [InlineData("""{"success":[{"get":{"key":"YQ==","limit":0}}]}""", "\"limit\" must be from 1 to 2147483647")]
     [InlineData("""{"success":[{"delete":{"prefix":""}}]}""", "at least one bound")]
     [InlineData("""{"compare":[{"key":"YQ==","target":"version","op":"="}]}""", "needs \"key\", \"target\", \"op\" and \"value\"")]
     [InlineData("""{"compare":[{"key":"YQ==","target":"age","op":"=","value":1}]}""", "\"target\" must be one of")]

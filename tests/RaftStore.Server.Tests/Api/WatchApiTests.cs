@@ -30,7 +30,7 @@ public sealed class WatchApiTests(OneNode node)
         Assert.Equal([$"put:{key}/a=1"], change.Changes);
         change = await reader.ReadChangeAsync();
         Assert.Equal(first + 2, change.Id);
-        Assert.Equal([$"put:{key}/a=3", $"put:{key}/b=2", $"delete:{key}/old"], change.Changes);
+        Assert.Equal([$"put:{key}/b=2", $"delete:{key}/old", $"put:{key}/a=3"], change.Changes);
     }
 
     [Fact]

@@ -37,8 +37,8 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
         WatchResponse[] both = [await NextAsync(stream), await NextAsync(stream)];
 
         List<Event> all = both.Single(answer => answer.WatchId == 0).Events!;
-        Assert.Equal([(EventType.Delete, prefix + "a"), (EventType.Put, prefix + "b")], all.Select(change => (change.Type, Text(change.Kv!.Key))));
-        Assert.Equal((first + 1, 0L, "1"), (all[0].Kv!.ModRevision, all[0].Kv!.CreateRevision, Text(all[0].PrevKv!.Value)));
+        Assert.Equal([(EventType.Put, prefix + "b"), (EventType.Delete, prefix + "a")], all.Select(change => (change.Type, Text(change.Kv!.Key))));
+        Assert.Equal((first + 1, 0L, "1"), (all[1].Kv!.ModRevision, all[1].Kv!.CreateRevision, Text(all[1].PrevKv!.Value)));
         Assert.Equal("2", Text(Assert.Single(both.Single(answer => answer.WatchId == 1).Events!).Kv!.Value));
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 1 } });

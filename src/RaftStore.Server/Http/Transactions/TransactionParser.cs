@@ -272,15 +272,14 @@ internal sealed class TransactionParser(bool isUtf8)
     private RequestedOperation ParseGet(JsonElement json, KvOperations operations)
     {
         RangeParts range = new();
-        int limit = KvCommand.RangeKeysMax;
+        int limit = 0;
         foreach (JsonProperty member in Members(json, "A get", "key", "prefix", "start", "end", "limit"))
         {
             if (member.Name == "limit")
             {
-                limit = member.Value.ValueKind == JsonValueKind.Number && member.Value.TryGetInt32(out int number)
-                    && number is > 0 and <= KvCommand.RangeKeysMax
+                limit = member.Value.ValueKind == JsonValueKind.Number && member.Value.TryGetInt32(out int number) && number > 0
                     ? number
-                    : throw new TransactionFormatException($"\"limit\" must be from 1 to {KvCommand.RangeKeysMax}.");
+                    : throw new TransactionFormatException($"\"limit\" must be from 1 to {int.MaxValue}. Leave it out for all keys.");
             }
             else
             {
