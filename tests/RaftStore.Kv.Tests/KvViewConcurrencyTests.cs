@@ -76,7 +76,7 @@ public sealed class KvViewConcurrencyTests
         long writes = Math.Max(0, revision - 1);
         long round = writes / KeysOfARound;
         long ahead = writes % KeysOfARound;
-        IReadOnlyList<KvItem> items = view.List(KeyRange.From(default), revision, 1_000, reverse: false).Items;
+        List<KvItem> items = view.List(KeyRange.From(default), revision, 1_000, reverse: false).Items;
         Assert.Equal(round == 0 ? ahead : KeysOfARound, items.Count);
         Assert.Equal(items.Count, view.Count(KeyRange.From(default), revision));
         for (int key = 0; key < items.Count; key++)

@@ -1,7 +1,5 @@
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests;
 

@@ -1,7 +1,5 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests;
 

@@ -1,6 +1,6 @@
-using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Transactions;
 
@@ -27,7 +27,7 @@ internal sealed class ChangedKeys(int expectedPuts)
         Span<ulong> hashes = stackalloc ulong[puts.Length];
         for (int i = 0; i < puts.Length; i++)
         {
-            hashes[i] = XxHash3.HashToUInt64(puts[i].Key.Span);
+            hashes[i] = unchecked((ulong)Hash128.Of(puts[i].Key.Span));
             if (hashes[..i].Contains(hashes[i]))
             {
                 return false;

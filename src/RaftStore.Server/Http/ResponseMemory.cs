@@ -23,7 +23,7 @@ internal static class ResponseMemory
 
     /// <summary>Counts memory that the response has already taken. It must not wait with that.</summary>
     /// <returns>Null, or the error to respond with.</returns>
-    public static Problem? Hold(this MemoryLimiter responses, HttpContext context, long bytes)
+    public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
 
     /// <summary>The memory for sending items one by one over our own API. Short ones are covered by <see cref="UnreadAnswers"/>.</summary>

@@ -42,7 +42,8 @@ internal sealed class MemoryLimiter(long capacityBytes)
     /// <returns>Null if the time is up, or if it can never fit.</returns>
     public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        LinkedListNode<(object, long, TaskCompletionSource<Permit?> Granted)> waiter;
+        TaskCompletionSource<Permit?> granted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        LinkedListNode<(object, long, TaskCompletionSource<Permit?>)> waiter;
         lock (_gate)
         {
             if (TryAcquire(owner, bytes) is var permit && (permit is not null || bytes > MaxPermitBytes))
@@ -50,7 +51,7 @@ internal sealed class MemoryLimiter(long capacityBytes)
                 return permit;
             }
 
-            waiter = _waiting.AddLast((owner, bytes, new TaskCompletionSource<Permit?>(TaskCreationOptions.RunContinuationsAsynchronously)));
+            waiter = _waiting.AddLast((owner, bytes, granted));
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -60,10 +61,10 @@ internal sealed class MemoryLimiter(long capacityBytes)
             lock (_gate)
             {
                 waiter.List?.Remove(waiter);
-                waiter.Value.Granted.TrySetResult(null);
+                granted.TrySetResult(null);
             }
         });
-        return await waiter.Value.Granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
+        return await granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
     }
 
     private void Release(object owner, long bytes)

@@ -1,5 +1,4 @@
 using System.Buffers;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv;
 

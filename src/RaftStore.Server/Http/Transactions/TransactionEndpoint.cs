@@ -52,7 +52,7 @@ internal sealed class TransactionEndpoint(StoreService store, BodyReader bodies,
         try
         {
             long heldBytes = outcome.Result.EncodedBytes;
-            problem = heldBytes > ResponseMemory.ChunkBytes ? store.Responses.Hold(context, heldBytes) : null;
+            problem = heldBytes > ResponseMemory.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
             problem ??= outcome.Reader is { } reader
                 ? await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(LongestItem(outcome.Result, reader))) : null;
         }
