@@ -60,7 +60,7 @@ internal sealed class CallMemory(MemoryBudget budget)
             : (3 * heldBytes) + deferred.Select(items => Math.Min(2 * items.EncodedBytes, (2L * items.LongestBytes) + (4 * ResponseMemory.ChunkBytes)))
                 .Append(0).Max();
         Problem? refused = (isJson ? bytes : deferred.Sum(items => items.EncodedBytes)) > MaxResponseBytes ? new Problem(ProblemType.RangeTooLarge, "")
-            : heldBytes > ResponseMemory.ChunkBytes ? budget.Responses.Hold(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
+            : heldBytes > ResponseMemory.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
         if (refused is not null)
         {
             throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);
