@@ -35,7 +35,7 @@ public sealed class WatchUpdate
     /// <summary>The revision.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>Its changes, ordered by key.</summary>
+    /// <summary>Its changes, in the order of their operations.</summary>
     public required IReadOnlyList<KeyChange> Changes { get; init; }
 }
 

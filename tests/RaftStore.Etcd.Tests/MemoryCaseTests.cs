@@ -61,6 +61,7 @@ public sealed class MemoryCaseTests : IDisposable
             await etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("hot"), Value = new byte[1 << 20] });
         }
 
+        await Task.WhenAll(Enumerable.Range(0, 500).Select(_ => etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("hot"), IgnoreValue = true })));
         await Task.WhenAll(Enumerable.Range(0, 16).Select(_ => etcd.CallAsync(EtcdMethods.Txn, KeepValues(30))));
         Assert.Equal(StatusCode.InvalidArgument, (await etcd.RefusalAsync(EtcdMethods.Txn, KeepValues(64))).Code);
         node.Kill();
@@ -70,6 +71,28 @@ public sealed class MemoryCaseTests : IDisposable
 
         static TxnRequest KeepValues(int count)
             => new() { Success = [.. Enumerable.Range(0, count).Select(i => new RequestOp { RequestPut = new() { Key = KeyOf(i, 10), IgnoreValue = true } })] };
+    }
+
+    [Fact]
+    public async Task Revision_TooLargeForOneWatch_ReachesTheOthers()
+    {
+        TestNode node = await StartAsync(1);
+        EtcdCaller etcd = Connect(node);
+        await FillAsync(etcd, 20_000, keyBytes: 10, valueBytes: 2000);
+        RangeRequest sorted = new() { Key = Bytes("k/"), RangeEnd = Bytes("k0"), SortTarget = SortTarget.Mod, Limit = 3000 };
+        Assert.Equal(3000, (await etcd.CallAsync(EtcdMethods.Range, sorted)).Kvs!.Count);
+        WatchCreateRequest prefix = new() { Key = sorted.Key, RangeEnd = sorted.RangeEnd };
+        using var watch = etcd.Open(EtcdMethods.Watch);
+        foreach (WatchCreateRequest request in new[] { prefix with { PrevKv = true }, prefix, new() { Key = KeyOf(7, 10), PrevKv = true } })
+        {
+            await watch.RequestStream.WriteAsync(new() { CreateRequest = request });
+            Assert.True((await NextAsync(watch)).Created);
+        }
+
+        await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = prefix.Key, RangeEnd = prefix.RangeEnd });
+
+        WatchResponse[] responses = [await NextAsync(watch), await NextAsync(watch), await NextAsync(watch)];
+        Assert.Equal([(true, 0), (false, 20_000), (false, 1)], responses.OrderBy(one => one.WatchId).Select(one => (one.Canceled, one.Events?.Count ?? 0)));
     }
 
     [Fact]

@@ -16,7 +16,7 @@ public sealed class KvStoreModelTests
         { 3, 600_000, 50, 5, 8_000, [KvStatus.Done, KvStatus.ConditionFailed] },
         { 4, 0, 0, 0, 250, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
         { 5, 1_000, 50, 30, 12_000, [KvStatus.Done, KvStatus.ConditionFailed] },
-        { 6, 300, 90, 1, 500, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
+        { 6, 300, 90, 1, 300, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
     };
 
     [Theory]

@@ -235,4 +235,22 @@ public sealed class MemoryRulesTests : IDisposable
     private void Set(string name, long value) => Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find(name)!, value)]));
 
     private KvResult Apply(ReadOnlyMemory<byte> command) => new Step(command.ToArray()).ApplyTo(_store);
+
+    [Fact]
+    public void FirstChange_QuotaRisesAfterALargeRevisionWasFreed_NeverMovesBack()
+    {
+        KvStore store = new(new Kv.State.KvState(new KvLimits { QuotaBytes = 32 << 20 }) { Rules = RulesVersion.Latest });
+        byte[][] log =
+        [
+            .. Enumerable.Range(0, 4).Select(i => PutCommand.Encode(Bytes.Numbered("k", i), new byte[1 << 20])),
+            DeleteRangeCommand.Encode(KeyRange.From(default)),
+            CompactCommand.Encode(6),
+            [],
+            SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 30)]),
+        ];
+
+        Array.ForEach(log, command => new Step(command, 100).ApplyTo(store));
+
+        Assert.Equal((6, 7), (store.Current.CompactedRevision, store.Current.FirstChange));
+    }
 }

@@ -42,8 +42,8 @@ public readonly ref struct ActingCommand : ICommand<ActingCommand>
 
     static bool ICommand<ActingCommand>.MayGrow(ReadOnlySpan<byte> bytes) => bytes.Length < HeaderBytes || KvCommand.MayGrow(bytes[HeaderBytes..]);
 
-    static bool ICommand<ActingCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) =>
-        bytes.Length >= HeaderBytes && KvCommand.MayTouchManyKeys(bytes[HeaderBytes..]);
+    static bool ICommand<ActingCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) =>
+        bytes.Length >= HeaderBytes && KvCommand.MayBeExpensive(bytes[HeaderBytes..]);
 
     static string? ICommand<ActingCommand>.Read(ReadOnlySpan<byte> bytes, out ActingCommand command)
     {

@@ -14,8 +14,8 @@ internal abstract class CommandKind
     /// <inheritdoc cref="ICommand{TSelf}.MayGrow"/>
     internal abstract bool MayGrow(ReadOnlySpan<byte> bytes);
 
-    /// <inheritdoc cref="ICommand{TSelf}.MayTouchManyKeys"/>
-    internal abstract bool MayTouchManyKeys(ReadOnlySpan<byte> bytes);
+    /// <inheritdoc cref="ICommand{TSelf}.MayBeExpensive"/>
+    internal abstract bool MayBeExpensive(ReadOnlySpan<byte> bytes);
 
     /// <inheritdoc cref="ICommand{TSelf}.IsOperation"/>
     internal abstract bool IsOperation { get; }
@@ -48,7 +48,7 @@ internal sealed class CommandKind<TCommand> : CommandKind
 
     internal override bool MayGrow(ReadOnlySpan<byte> bytes) => TCommand.MayGrow(bytes);
 
-    internal override bool MayTouchManyKeys(ReadOnlySpan<byte> bytes) => TCommand.MayTouchManyKeys(bytes);
+    internal override bool MayBeExpensive(ReadOnlySpan<byte> bytes) => TCommand.MayBeExpensive(bytes);
 
     internal override bool IsOperation => TCommand.IsOperation;
 

@@ -84,6 +84,8 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
         return null;
     }
 
+    static bool ICommand<DeleteCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & CommandLayout.WantsPreviousFlag) != 0;
+
     bool ICommand<DeleteCommand>.IsAllowed(AccountRights rights, KvState? state) =>
         rights.MayWrite(Key) && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || rights.MayRead(Key));
 

@@ -76,7 +76,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => ToBytes();
 
-    static bool ICommand<DeleteRangeCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) => true;
+    static bool ICommand<DeleteRangeCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     static bool ICommand<DeleteRangeCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 

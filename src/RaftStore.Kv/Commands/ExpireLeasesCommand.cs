@@ -39,7 +39,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
 
     static bool ICommand<ExpireLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<ExpireLeasesCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) => true;
+    static bool ICommand<ExpireLeasesCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     static string? ICommand<ExpireLeasesCommand>.Read(ReadOnlySpan<byte> bytes, out ExpireLeasesCommand command)
     {

@@ -52,8 +52,8 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
 
     static bool ICommand<FencedCommand>.MayGrow(ReadOnlySpan<byte> bytes) => !TryReadInner(bytes, out ReadOnlySpan<byte> inner) || KvCommand.MayGrow(inner);
 
-    static bool ICommand<FencedCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) =>
-        TryReadInner(bytes, out ReadOnlySpan<byte> inner) && KvCommand.MayTouchManyKeys(inner);
+    static bool ICommand<FencedCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) =>
+        TryReadInner(bytes, out ReadOnlySpan<byte> inner) && KvCommand.MayBeExpensive(inner);
 
     static string? ICommand<FencedCommand>.Read(ReadOnlySpan<byte> bytes, out FencedCommand command)
     {

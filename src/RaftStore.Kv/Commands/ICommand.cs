@@ -13,8 +13,8 @@ internal interface ICommand<TSelf>
     /// <summary>True if the command can make the store larger: it is refused while disks are full or memory is short.</summary>
     static virtual bool MayGrow(ReadOnlySpan<byte> bytes) => true;
 
-    /// <summary>True if the command can touch thousands of keys.</summary>
-    static virtual bool MayTouchManyKeys(ReadOnlySpan<byte> bytes) => false;
+    /// <summary>True if the command can cost far more than its length: it touches many keys, or copies a stored value.</summary>
+    static virtual bool MayBeExpensive(ReadOnlySpan<byte> bytes) => false;
 
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;

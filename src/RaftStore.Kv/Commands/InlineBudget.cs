@@ -8,8 +8,8 @@ namespace RaftStore.Kv;
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
 internal record struct InlineBudget(long Keys, long Bytes)
 {
-    /// <summary>A fraction of a millisecond, and the longest value of a new cluster.</summary>
-    internal static readonly InlineBudget Default = new(1000, 2 << 20);
+    /// <summary>A fraction of a millisecond, and so little that a response may hold it while it waits for its turn.</summary>
+    internal static readonly InlineBudget Default = new(1000, 64 << 10);
 
     /// <summary>Before rules version 3, which refuse what is too large.</summary>
     internal static readonly InlineBudget Unlimited = new(long.MaxValue, long.MaxValue);

@@ -60,5 +60,5 @@ public static class KvCommand
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayGrow(command) == true;
 
     /// <summary>True if the command can take long to apply, because it may touch many keys.</summary>
-    public static bool MayTouchManyKeys(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayTouchManyKeys(command) == true;
+    public static bool MayBeExpensive(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayBeExpensive(command) == true;
 }

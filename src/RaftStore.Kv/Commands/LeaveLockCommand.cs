@@ -31,7 +31,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
 
     static bool ICommand<LeaveLockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<LeaveLockCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) => true;
+    static bool ICommand<LeaveLockCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     static string? ICommand<LeaveLockCommand>.Read(ReadOnlySpan<byte> bytes, out LeaveLockCommand command)
     {

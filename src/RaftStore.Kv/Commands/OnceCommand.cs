@@ -71,8 +71,8 @@ public readonly ref struct OnceCommand : ICommand<OnceCommand>
 
     static bool ICommand<OnceCommand>.MayGrow(ReadOnlySpan<byte> bytes) => !TryRead(bytes, out OnceCommand command) || KvCommand.MayGrow(command.Inner);
 
-    static bool ICommand<OnceCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) =>
-        TryRead(bytes, out OnceCommand command) && KvCommand.MayTouchManyKeys(command.Inner);
+    static bool ICommand<OnceCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) =>
+        TryRead(bytes, out OnceCommand command) && KvCommand.MayBeExpensive(command.Inner);
 
     static string? ICommand<OnceCommand>.Read(ReadOnlySpan<byte> bytes, out OnceCommand command) =>
         TryRead(bytes, out command) ? CommandWrapping.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";

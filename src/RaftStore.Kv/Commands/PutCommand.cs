@@ -176,6 +176,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         return null;
     }
 
+    static bool ICommand<PutCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
+
     bool ICommand<PutCommand>.IsAllowed(AccountRights rights, KvState? state)
     {
         bool reveals = WantsPrevious || KeepsValue || Lease.Kind == PutLeaseKind.Kept || Condition.Kind != KvConditionKind.None;

@@ -70,7 +70,7 @@ internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
 
     static bool ICommand<ReadRangeCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<ReadRangeCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) => true;
+    static bool ICommand<ReadRangeCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     static string? ICommand<ReadRangeCommand>.Read(ReadOnlySpan<byte> bytes, out ReadRangeCommand command)
     {

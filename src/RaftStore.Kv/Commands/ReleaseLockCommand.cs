@@ -41,7 +41,7 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
 
     static bool ICommand<ReleaseLockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<ReleaseLockCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) => true;
+    static bool ICommand<ReleaseLockCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     static string? ICommand<ReleaseLockCommand>.Read(ReadOnlySpan<byte> bytes, out ReleaseLockCommand command)
     {

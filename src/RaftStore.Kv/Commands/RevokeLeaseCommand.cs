@@ -29,7 +29,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
 
     static bool ICommand<RevokeLeaseCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<RevokeLeaseCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) => true;
+    static bool ICommand<RevokeLeaseCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     static string? ICommand<RevokeLeaseCommand>.Read(ReadOnlySpan<byte> bytes, out RevokeLeaseCommand command)
     {

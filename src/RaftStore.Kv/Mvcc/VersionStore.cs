@@ -280,7 +280,7 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>How many more keys of a range some events created than deleted. It moves <paramref name="position"/> back to <paramref name="first"/>.</summary>
+    /// <summary>How many more keys of a range some events created than deleted. It moves the position back to <paramref name="first"/>.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

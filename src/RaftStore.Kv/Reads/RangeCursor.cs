@@ -3,7 +3,7 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv;
 
-/// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a response of any length needs little memory. One thread at a time.</summary>
+/// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. One thread at a time.</summary>
 /// <remarks>Every method throws <see cref="RevisionCompactedException"/> if versions that it needs are gone.</remarks>
 public sealed class RangeCursor
 {

@@ -41,7 +41,7 @@ internal sealed class KvState
     private long _oldestEvent;
 
     // What the dropped revision has replaced, in bytes.
-    private long _droppedBytes = long.MaxValue;
+    private long _droppedBytes;
 
     // How many changes the current entry has made, and what the state counted towards the quota before.
     private int _changes;
@@ -114,7 +114,7 @@ internal sealed class KvState
 
     /// <summary>True if readers still see the events of that revision, so that a watch can begin with it. Not if they would keep much memory that the quota
     /// does not count. Not part of the replicated state.</summary>
-    internal bool HasDroppedRevision => _droppedBytes <= Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
+    internal bool HasDroppedRevision { get; private set; }
 
     /// <summary>How many more events than their share the entries so far have dropped. The next entry may drop that many fewer.</summary>
     internal long OwedTrims { get; private set; }
@@ -258,7 +258,11 @@ internal sealed class KvState
                 return false;
             }
 
-            _droppedBytes = oldest.ModRevision == DroppedRevision ? _droppedBytes : 0;
+            if (oldest.ModRevision != DroppedRevision)
+            {
+                (_droppedBytes, HasDroppedRevision) = (0, true);
+            }
+
             DroppedRevision = oldest.ModRevision;
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
             _oldestEvent++;
@@ -339,6 +343,7 @@ internal sealed class KvState
         KvItemSpan replaced = found.Value.AsSpan();
         _totals.Remove(replaced);
         _droppedBytes += replaced.KeyAndValue.Length + KvLimits.VersionOverheadBytes;
+        HasDroppedRevision &= _droppedBytes <= Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
         if (version.IsTombstone)
         {
             _totals.Remove(version.AsSpan());

@@ -17,7 +17,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     static bool ICommand<TransactionCommand>.MayGrow(ReadOnlySpan<byte> bytes)
         => TransactionPlan.Read(bytes.ToArray(), out TransactionPlan plan) is not null || plan.MayGrow;
 
-    static bool ICommand<TransactionCommand>.MayTouchManyKeys(ReadOnlySpan<byte> bytes) => true;
+    static bool ICommand<TransactionCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     static string? ICommand<TransactionCommand>.Read(ReadOnlySpan<byte> bytes, out TransactionCommand command)
     {

@@ -192,11 +192,11 @@ internal sealed class WritePath : PumpPart
         _candidates.Clear();
     }
 
-    // A command that may touch thousands of keys ends its batch. A batch becomes visible as a whole, so no write should wait for many such commands.
+    // An expensive command ends its batch. Only between batches do writes become visible, and is memory reclaimed.
     private int CountForOneProposal(int first)
     {
         int last = first;
-        while (last < _candidates.Count - 1 && !KvCommand.MayTouchManyKeys(_payloads[last].Span))
+        while (last < _candidates.Count - 1 && !KvCommand.MayBeExpensive(_payloads[last].Span))
         {
             last++;
         }

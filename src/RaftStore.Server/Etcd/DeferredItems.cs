@@ -28,7 +28,7 @@ internal sealed class DeferredItems : List<KeyValue>
     /// <summary>What they would take in memory after <see cref="Fill"/>, in bytes.</summary>
     public long FilledBytes => EncodedBytes + ((long)_items * ObjectBytes);
 
-    /// <summary>Reads a range for a response: at once if it is short, otherwise only its length. The reader must then stay open until the request ends.</summary>
+    /// <summary>Reads a range for a response: at once if it is short, otherwise only its length. Then the reader must outlast the request.</summary>
     /// <returns>The items, and whether the query's limit left out some.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {

@@ -11,7 +11,7 @@ namespace RaftStore.Server.Hosting;
 
 /// <summary>Writes a connection's answers. If the server's buffer is full and it must wait for the client, the connection takes a place in
 /// <see cref="UnreadAnswers"/>; if no place is free, the connection is closed. Belongs to one connection.</summary>
-internal sealed class ClientOutput : PipeWriter, IDuplexPipe
+internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
 {
     private readonly ConnectionContext _connection;
     private readonly IDuplexPipe _transport;
@@ -65,6 +65,10 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
         connection.Features.Set(output);
         return limits.TakeConnection(client);
     }
+
+    /// <inheritdoc/>
+    /// <remarks>Not on this thread: the server holds a lock while it flushes.</remarks>
+    public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
 
     /// <summary>Gives the client <see cref="ClientSockets.ShortPatience"/> from now on. One thread at a time.</summary>
     public void ShortenTimeout()
@@ -122,8 +126,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe
     {
         if (!_unread.TryEnter(this))
         {
-            // Not on this thread: the server holds a lock while it flushes.
-            ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
+            Evict();
             return await sending;
         }
 

@@ -75,7 +75,7 @@ internal sealed class RequestPipeline
 
             if (problem is not null)
             {
-                _failures.Refuse(context, problem);
+                _failures.RefuseOrAbort(context, problem);
             }
             else if (context.Response.HasStarted && route.Handle is not null)
             {

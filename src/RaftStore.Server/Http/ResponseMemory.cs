@@ -64,7 +64,7 @@ internal static class ResponseMemory
             ? new Problem(ProblemType.RangeTooLarge,
                 "The response does not fit into this node's memory budget (--max-memory). Read in pages, in the order of keys.")
             : new Problem(ProblemType.Overloaded,
-                "This node's memory budget for responses is in use (--max-memory). Read the earlier responses, and try again.");
+                "This node's memory budget for responses is in use (--max-memory). Try again, with fewer long reads at once.");
     }
 }
 

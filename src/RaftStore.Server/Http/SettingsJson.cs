@@ -8,7 +8,7 @@ using RaftStore.Server.Settings;
 namespace RaftStore.Server.Http;
 
 /// <summary>The cluster's settings as JSON. Bytes, counts and percentages are integers; times are strings such as "5s". A limit that is
-/// not set is 0, or "none" for a time. <c>quotaBytes</c> then shows the quota in force.</summary>
+/// not set is 0, or "none" for a time. <c>quotaBytes</c> shows the quota in force.</summary>
 internal static class SettingsJson
 {
     /// <summary>No setting is a nested object, so deeper documents are refused early.</summary>
@@ -16,13 +16,15 @@ internal static class SettingsJson
 
     private const string NoDuration = "none";
 
+    private static IEnumerable<KvSetting> Settable => KvSetting.All.Where(setting => !setting.IsAutomatic);
+
     /// <summary>Formats all settings.</summary>
     public static byte[] Format(KvLimits limits)
     {
         ArrayBufferWriter<byte> buffer = new(256);
         using Utf8JsonWriter json = new(buffer);
         json.WriteStartObject();
-        foreach (KvSetting setting in KvSetting.All)
+        foreach (KvSetting setting in Settable)
         {
             long value = setting.ValueIn(limits);
             if (setting.Unit == KvSettingUnit.Milliseconds)
@@ -31,7 +33,7 @@ internal static class SettingsJson
             }
             else
             {
-                json.WriteNumber(setting.Name, value != KvLimits.None ? value : setting.Name == "quotaBytes" ? limits.EffectiveQuotaBytes : 0);
+                json.WriteNumber(setting.Name, setting.Name == "quotaBytes" ? limits.EffectiveQuotaBytes : value == KvLimits.None ? 0 : value);
             }
         }
 
@@ -68,7 +70,7 @@ internal static class SettingsJson
 
         if (!TryRead(setting, property.Value, out long value) || !setting.Allows(value))
         {
-            string none = !setting.AllowsNone ? "" : setting.Unit == KvSettingUnit.Milliseconds ? $", or \"{NoDuration}\"" : ", or 0 for the default";
+            string none = !setting.AllowsNone ? "" : setting.Unit == KvSettingUnit.Milliseconds ? $", or \"{NoDuration}\"" : ", or 0 for no limit";
             return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' must be {RangeOf(setting)}{none}.");
         }
 
@@ -100,7 +102,7 @@ internal static class SettingsJson
         _ => throw new ArgumentOutOfRangeException(nameof(setting), setting.Unit, "Not a unit."),
     };
 
-    private static string Names() => string.Join(", ", KvSetting.All.Select(setting => setting.Name));
+    private static string Names() => string.Join(", ", Settable.Select(setting => setting.Name));
 
     private static string Shown(string name) => name.Length <= 64 ? name : string.Concat(name.AsSpan(0, 64), "…");
 }

@@ -27,6 +27,11 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
                 ? new Problem(ProblemType.Overloaded, $"This node is already sending {StreamsMax} snapshots. Ask another node, or try again later.")
                 : await CaptureAndSendAsync(host.Replica!, call, isStale, send);
         }
+        catch (RevisionCompactedException)
+        {
+            return new Problem(ProblemType.Overloaded,
+                "The backup was cut off: what was overwritten meanwhile did not fit into --max-memory. Take it while less is written, or from a larger node.");
+        }
         catch (KvInvariantException broken)
         {
             // The memory is corrupt, so every further answer could be wrong.

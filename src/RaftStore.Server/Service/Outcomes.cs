@@ -58,7 +58,7 @@ internal static class Outcomes
             + "previous values of single keys, and 32 MiB or a sixteenth of the quota for its puts. Do it in parts."),
         KvStatus.QuotaReached => new Problem(ProblemType.QuotaReached,
             "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and locks take the whole quota: delete some, or raise "
-            + "the setting quotaBytes, or --max-memory of the smallest voter, which the quota follows. If it is read-only, run "
+            + "--max-memory of the smallest voter, which the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run "
             + "'kvctl settings set readOnly=0'."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,
             "The key or the value is longer than the cluster allows (settings keyBytesMax and valueBytesMax)."),

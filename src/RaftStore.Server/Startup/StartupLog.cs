@@ -81,7 +81,7 @@ internal static partial class StartupLog
 
     [LoggerMessage(2316, LogLevel.Error,
         "Memory is nearly used up: {UsedBytes} of {LimitBytes} bytes (term {Term}, applied index {AppliedIndex}). While this node leads, it refuses "
-        + "puts. Delete keys and compact, or give the process more memory")]
+        + "puts. Delete keys, or raise --max-memory")]
     public static partial void MemoryGone(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
 
     [LoggerMessage(2317, LogLevel.Information,
@@ -93,8 +93,8 @@ internal static partial class StartupLog
     public static partial void RulesRaised(ILogger log, int version, long term, long appliedIndex);
 
     [LoggerMessage(2340, LogLevel.Warning,
-        "The store is nearly full: it uses {UsedBytes} bytes of a quota of {LimitBytes}. Then puts are refused. Delete keys and compact, or raise the quota "
-        + "with kvctl settings or --quota (applied index {AppliedIndex})")]
+        "The store is nearly full: it uses {UsedBytes} bytes of a quota of {LimitBytes}. At the quota, puts are refused. Delete keys, or raise --max-memory "
+        + "of the smallest voter, and the setting quotaBytes or --quota if you set them (applied index {AppliedIndex})")]
     public static partial void QuotaNearlyReached(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
 
     [LoggerMessage(2341, LogLevel.Information,

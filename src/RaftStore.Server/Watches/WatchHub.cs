@@ -45,7 +45,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
     private readonly List<WatchGroup> _found = [];
-    private readonly Dictionary<WatchGroup, WatchMessage> _open = [];
+
+    /// <summary>The messages of the current revision; null for one that was too large.</summary>
+    private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
 
     /// <summary>The groups with more unread messages than they are guaranteed, in the order in which they fell behind.</summary>
@@ -89,9 +91,6 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
             }
         }
     }
-
-    /// <summary>Then its watches read it from history, where they take turns.</summary>
-    private bool IsOpenRevisionTooLarge => _openBytes > host.Budget.Watches.MaxPermitBytes / 2;
 
     /// <summary>Adds a watch.</summary>
     /// <param name="query">What it reports.</param>
@@ -250,14 +249,31 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
                 _open.Add(group, message = new WatchMessage(_openRevision));
             }
 
-            if (!IsOpenRevisionTooLarge)
+            if (message is not null)
             {
                 message.Add(group.Query.WantsPrevious ? withPrevious ??= Copy(change, true) : alone ??= Copy(change, false));
                 _openBytes += sizeof(long);
             }
         }
 
+        if (_openBytes > host.Budget.Watches.MaxPermitBytes)
+        {
+            DropLargestMessages();
+        }
+
         return true;
+    }
+
+    /// <summary>Keeps the smallest messages of the current revision, up to half of its limit. The other groups must try history.</summary>
+    private void DropLargestMessages()
+    {
+        _openBytes = 0;
+        foreach ((WatchGroup group, WatchMessage? message) in _open.OrderBy(open => open.Value?.MemoryBytes))
+        {
+            bool fits = _openBytes + message?.MemoryBytes <= host.Budget.Watches.MaxPermitBytes / 2;
+            _openBytes += fits ? message!.MemoryBytes : 0;
+            _open[group] = fits ? message : null;
+        }
     }
 
     private WatchedChange Copy(in KvChangeSpan change, bool withPrevious)
@@ -269,9 +285,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
     private void Publish()
     {
-        foreach ((WatchGroup group, WatchMessage message) in _open)
+        foreach ((WatchGroup group, WatchMessage? message) in _open)
         {
-            if (IsOpenRevisionTooLarge)
+            if (message is null)
             {
                 group.Restart(_openRevision, quietUpTo: _openRevision - 1);
                 continue;

@@ -207,8 +207,10 @@ internal sealed class WatchStream : IDisposable
         }
 
         CheckRights(view);
-        retryMs = 0;
-        return TryReadHistory(reader, into, out neededBytes);
+        long before = Revision;
+        bool hasRead = TryReadHistory(reader, into, out neededBytes);
+        retryMs = Revision > before || Revision == view.Revision ? 0 : WatchHub.RetryMs;
+        return hasRead;
     }
 
     private bool TryReadHistory(KvReader reader, List<WatchMessage> into, out long neededBytes)

@@ -48,7 +48,7 @@ internal static class StatusCommand
         {
             session.Note(full.Status!.Quota!.ReadOnly
                 ? "the cluster is read-only. If the store is full, make room; then run kvctl settings set readOnly=0"
-                : $"the store has nearly reached its quota on {full.Name}: delete keys, or raise the quota or --max-memory");
+                : $"the store is full or nearly full on {full.Name}: delete keys, or raise --max-memory of the smallest voter (and quotaBytes, if you set it)");
         }
 
         int code = Judge(session, view);
@@ -71,10 +71,12 @@ internal static class StatusCommand
             return;
         }
 
-        string parts = string.Join(", ", memory.Parts!.Select(part => $"{part.Key} {TopCommand.Size(part.Value)}"));
-        string line = $"memory of {fullest.Name}: {TopCommand.Size(memory.UsedBytes)} of {TopCommand.Size(memory.LimitBytes)} ({parts}); "
-            + $"quota: {TopCommand.Size(status.Quota?.UsedBytes)} of {TopCommand.Size(status.Quota?.LimitBytes)}";
+        string parts = string.Join(", ", memory.Parts!.Select(part => $"{part.Key} {Size(part.Value)}"));
+        string line = $"memory of {fullest.Name}: {Size(memory.UsedBytes)} of {Size(memory.LimitBytes)} ({parts}); "
+            + $"quota: {Size(status.Quota?.UsedBytes)} of {Size(status.Quota?.LimitBytes)}";
         session.Print(Words.Wrap(line, session.Io.IsOutputTerminal ? session.Io.TerminalWidth() : int.MaxValue) + "\n");
+
+        static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
     }
 
     private static int Judge(Session session, ClusterView view)

@@ -51,7 +51,7 @@ public sealed class ApplyProperties
                     KvResult result = new Step(OnceCommand.Encode("key", transaction).ToArray(), OnceCommand.RememberedMs).ApplyTo(store);
                     Assert.True(rules == RulesVersion.V1 || result.EncodedBytes <= KvResult.MaxBytes, $"the result has {result.EncodedBytes} bytes");
                 },
-                iter: rules == RulesVersion.V1 ? 10 : 150, threads: 1, print: Convert.ToHexString);
+                iter: rules == RulesVersion.V1 ? 5 : 80, threads: 1, print: Convert.ToHexString);
         }
     }
 

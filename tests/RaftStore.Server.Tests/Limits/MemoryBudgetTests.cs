@@ -34,17 +34,19 @@ public sealed class MemoryBudgetTests
         }
 
         Assert.Equal(50, _limiter.UsedBytes);
-        Assert.NotNull(_limiter.TryAcquire("other", 50));
+        Assert.NotNull(_limiter.TryAcquire("other", 25));
     }
 
     [Fact]
-    public async Task Waiters_TakeTurnsInOrder_AndOneAloneMayExceedTheCapacity()
+    public async Task LargePermits_GoToOneOwnerAtATime_AndBlockNoSmallOnes()
     {
         MemoryLimiter.Permit first = _limiter.TryAcquire("a", 150)!;
         Task<MemoryLimiter.Permit?> second = _limiter.AcquireAsync("b", 60, Long, default).AsTask();
         Task<MemoryLimiter.Permit?> third = _limiter.AcquireAsync("c", 60, Long, default).AsTask();
+        Assert.NotNull(_limiter.TryAcquire("a", 20));
+        Assert.NotNull(_limiter.TryAcquire("d", 20));
 
-        first.ShrinkTo(40);
+        first.Dispose();
         MemoryLimiter.Permit granted = (await second)!;
         Assert.Equal((100, false), (_limiter.UsedBytes, third.IsCompleted));
         granted.Dispose();
@@ -54,15 +56,35 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public async Task Owner_WithoutProgressWhileOthersWait_IsEvicted()
+    {
+        MemoryLimiter limiter = new(100, stallTimeoutMs: 60);
+        (Client stalled, Client reading) = (new(bytesPerLook: 0), new(bytesPerLook: 1 << 20));
+        (stalled.Permit, reading.Permit) = (limiter.TryAcquire(stalled, 100), limiter.TryAcquire(reading, 10));
+
+        Assert.NotNull(await limiter.AcquireAsync("other", 100, Long, default));
+        Assert.Equal((0, 10), (stalled.Permit!.Bytes, reading.Permit!.Bytes));
+    }
+
+    [Fact]
     public async Task Waiter_TimedOutCancelledOrTooLarge_TakesNothing()
     {
         using (_limiter.TryAcquire("a", 100))
         {
-            Assert.Null(await _limiter.AcquireAsync("b", 1, TimeSpan.FromMilliseconds(1), default));
+            Assert.Null(await _limiter.AcquireAsync("b", 50, TimeSpan.FromMilliseconds(1), default));
             Assert.Null(await _limiter.AcquireAsync("b", _limiter.MaxPermitBytes + 1, Long, default));
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await _limiter.AcquireAsync("b", 1, Long, new CancellationToken(true)));
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await _limiter.AcquireAsync("b", 50, Long, new CancellationToken(true)));
         }
 
         Assert.Equal(0, _limiter.UsedBytes);
+    }
+
+    private sealed class Client(long bytesPerLook) : IEvictable
+    {
+        public MemoryLimiter.Permit? Permit { get; set; }
+
+        public long SentBytes => field += bytesPerLook;
+
+        public void Evict() => ThreadPool.QueueUserWorkItem(_ => Permit!.Dispose());
     }
 }

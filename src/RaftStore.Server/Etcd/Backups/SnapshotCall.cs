@@ -20,7 +20,8 @@ internal sealed class SnapshotCall(NodeHost host, BackupService backups)
     {
         if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(captured, answers, call.Cancelled)) is { } refused)
         {
-            throw EtcdErrors.Of(refused);
+            // etcd's "too many requests" would not say what to do.
+            throw refused.Type == ProblemType.Overloaded ? new RpcException(new Status(StatusCode.ResourceExhausted, refused.Detail)) : EtcdErrors.Of(refused);
         }
     }
 
