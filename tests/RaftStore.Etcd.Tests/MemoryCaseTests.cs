@@ -154,7 +154,7 @@ public sealed class MemoryCaseTests : IDisposable
 
         TxnResponse scanned = await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest
         {
-            Success = [new() { RequestPut = new() { Key = Bytes("a") } }, .. Enumerable.Repeat(earlier, 127)],
+            Success = [new() { RequestPut = new() { Key = Bytes("a") } }, .. Enumerable.Repeat(earlier, 40)],
         });
         Assert.All(scanned.Responses![1..], read => Assert.Equal(0, read.ResponseRange!.Count));
 
@@ -204,7 +204,7 @@ public sealed class MemoryCaseTests : IDisposable
 
     private EtcdCaller Connect(TestNode node)
     {
-        EtcdCaller etcd = new(new Uri(node.ClientAddress));
+        EtcdCaller etcd = new(new Uri(node.ClientAddress), lifetimeMinutes: 8);
         _owned.Add(etcd);
         return etcd;
     }

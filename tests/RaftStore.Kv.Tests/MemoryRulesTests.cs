@@ -253,4 +253,12 @@ public sealed class MemoryRulesTests : IDisposable
 
         Assert.Equal((6, 7), (store.Current.CompactedRevision, store.Current.FirstChange));
     }
+
+    [Fact]
+    public void Result_OfRulesVersion1_MayBeLongerThan2GiB()
+    {
+        KvResult part = new(KvStatus.Done, 2, 0, 0, new KvItem("k"u8.ToArray(), new byte[KvCommand.ValueBytesMax], 2, 2, 1, 0));
+
+        Assert.InRange((part with { Parts = [.. Enumerable.Repeat(part, 200)] }).EncodedBytes, 3L << 30, 4L << 30);
+    }
 }

@@ -57,7 +57,8 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {
-            Revision = revision,
+            // To a query, 0 means the latest. Here it is before the first write, as is 1.
+            Revision = Math.Max(revision, 1),
             Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.LimitMax,
             IsDescending = request.Reverse,
             KeysOnly = request.KeysOnly,
@@ -69,7 +70,8 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
             return null;
         }
 
-        return UnreadAnswers.Check(context) ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, digest));
+        return UnreadAnswers.Check(context)
+            ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
     }
 
     private static void WriteCount(HttpResponse response, long revision, long count)
@@ -106,7 +108,7 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
         writer.Write("}\n"u8);
     }
 
-    private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, ulong digest)
+    private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
     {
         RangeExtent page = items.Measure(PageBytesMax);
         if (await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(page.LongestBytes)) is { } refused)
@@ -116,7 +118,7 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
 
         context.Response.ContentType = MediaTypes.Json;
         PipeWriter writer = context.Response.BodyWriter;
-        WritePageHead(writer, page, items.Query.Revision, digest);
+        WritePageHead(writer, page, revision, digest);
         foreach ((int i, KvItem item) in items.Items().Take(page.Items).Index())
         {
             writer.Write(i == 0 ? ""u8 : ","u8);

@@ -159,6 +159,15 @@ public sealed class HistoryTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task List_AtRevision0_IsEmpty()
+    {
+        await PutAsync("k", "v");
+
+        Assert.Equal("""{"revision":0,"count":0,"more":false,"items":[]}""", await Client.GetStringAsync("/v1/kv?prefix=k&revision=0"));
+        Assert.Equal("""{"revision":0,"count":0}""", await Client.GetStringAsync("/v1/kv?prefix=k&revision=0&count_only=true"));
+    }
+
+    [Fact]
     public async Task Stream_NotReadAndCompactedMeanwhile_EndsWithAnErrorLine()
     {
         // More than fits into all buffers between the store and a client that does not read.

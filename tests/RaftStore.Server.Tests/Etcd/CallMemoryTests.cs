@@ -41,13 +41,16 @@ public sealed class CallMemoryTests
         memory.Watch(slow.Context);
         await slow.Context.Request.BodyReader.ReadAsync();
 
-        Request other = new(new byte[20_000]);
+        Request small = new(new byte[20_000]);
+        memory.Watch(small.Context);
+        await small.Context.Request.BodyReader.ReadAsync();
+        Request other = new(new byte[30_000]);
         memory.Watch(other.Context);
         await Assert.ThrowsAsync<RpcException>(async () => await other.Context.Request.BodyReader.ReadAsync());
         slow.End();
-        Request later = new(new byte[20_000]);
+        Request later = new(new byte[30_000]);
         memory.Watch(later.Context);
-        Assert.Equal(20_000, (await later.Context.Request.BodyReader.ReadAsync()).Buffer.Length);
+        Assert.Equal(30_000, (await later.Context.Request.BodyReader.ReadAsync()).Buffer.Length);
     }
 
     [Fact]

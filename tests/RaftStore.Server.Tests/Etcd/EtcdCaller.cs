@@ -8,10 +8,9 @@ namespace RaftStore.Server.Tests.Etcd;
 /// <summary>Calls a node over gRPC, as etcd's clients do.</summary>
 /// <param name="address">The node.</param>
 /// <param name="sharesOneConnection">True to wait for a free stream, as the Go client does, instead of opening another connection.</param>
-internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false) : IDisposable
+/// <param name="lifetimeMinutes">After this time, all its calls are cancelled.</param>
+internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, int lifetimeMinutes = 1) : IDisposable
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
     {
         MaxReceiveMessageSize = null,
@@ -19,7 +18,7 @@ internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false) 
         DisposeHttpClient = true,
     });
 
-    private readonly CancellationTokenSource _deadline = new(Deadline);
+    private readonly CancellationTokenSource _deadline = new(TimeSpan.FromMinutes(lifetimeMinutes));
 
     public static ReadOnlyMemory<byte> Bytes(string text) => Encoding.UTF8.GetBytes(text);
 
