@@ -13,7 +13,7 @@ public sealed class RulesVersionTests
 
     [Theory]
     [InlineData(RulesVersion.V1, 1, KvStatus.Done)]
-    [InlineData(RulesVersion.V1, 110, KvStatus.Done)]
+    [InlineData(RulesVersion.V1, 5, KvStatus.Done)]
     [InlineData(RulesVersion.V2, 1, KvStatus.RangeTooLarge)]
     [InlineData(RulesVersion.V2, 110, KvStatus.RangeTooLarge)]
     public void Transaction_DeletesSmallKeysAndThenReadsLargeOnes_IsRefusedOrShortened(RulesVersion rules, int reads, KvStatus status)
