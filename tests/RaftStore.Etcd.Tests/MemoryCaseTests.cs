@@ -102,6 +102,7 @@ public sealed class MemoryCaseTests : IDisposable
         TestNode node = await StartAsync(1);
         await FillAsync(Connect(node), Keys, keyBytes: 10, valueBytes: 10);
 
+        int responses = 0;
         await Task.WhenAll(Enumerable.Range(0, 60).Select(_ => Connect(node)).ToList().Select(async etcd =>
         {
             using var watch = etcd.Open(EtcdMethods.Watch);
@@ -112,6 +113,13 @@ public sealed class MemoryCaseTests : IDisposable
                 WatchResponse response = await NextAsync(watch);
                 Assert.False(response.Canceled);
                 seen += response.Events?.Count ?? 0;
+                if (response.Events is not null && Interlocked.Increment(ref responses) is 5 or 25)
+                {
+                    // Defect: a node that had stood still took its clients for stalled, and disconnected them.
+                    node.Pause();
+                    await Task.Delay(TimeSpan.FromSeconds(3.5));
+                    node.Resume();
+                }
             }
         }));
     }

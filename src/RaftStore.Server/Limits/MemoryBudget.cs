@@ -39,8 +39,9 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>Long responses, until their clients have read them.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
-    /// <summary>Changes that watches read from history.</summary>
-    public MemoryLimiter Watches { get; } = new(totalBytes / 16);
+    /// <summary>Changes that watches read from history. Their timeout is long: a watch holds its permit while the node reads, and while it waits for
+    /// <see cref="Responses"/>.</summary>
+    public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
 
     /// <summary>New changes that wait for slow watches, in bytes.</summary>
     public long WatchBacklogBytes => Math.Min(totalBytes / 16, 128 << 20);

@@ -20,6 +20,9 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
 {
     private const int MinProgressBytes = 64 << 10;
 
+    /// <summary>The timeout is counted in sweeps, not by the clock. So a node that has stood still does not blame its clients.</summary>
+    private const int MaxStalledSweeps = 6;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<object, Holder> _holders = [];
     private readonly LinkedList<(object Owner, long Bytes, TaskCompletionSource<Permit?> Granted)> _waiting = [];
@@ -37,7 +40,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>Bytes of all permits.</summary>
     public long UsedBytes => Volatile.Read(ref _usedBytes);
 
-    private int SweepIntervalMs => stallTimeoutMs / 6;
+    private int SweepIntervalMs => stallTimeoutMs / MaxStalledSweeps;
 
     /// <summary>Takes a permit if it fits now.</summary>
     public Permit? TryAcquire(object owner, long bytes)
@@ -101,15 +104,15 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
                 return;
             }
 
-            _nextSweepMs = nowMs + (SweepIntervalMs / 2);
+            _nextSweepMs = nowMs + (SweepIntervalMs * 9 / 10);
             foreach ((object owner, Holder holder) in _holders.Where(held => held.Key is IEvictable))
             {
                 var client = (IEvictable)owner;
                 if (client.SentBytes - holder.SentBytes >= MinProgressBytes)
                 {
-                    (holder.SentBytes, holder.ProgressMs) = (client.SentBytes, nowMs);
+                    (holder.SentBytes, holder.StalledSweeps) = (client.SentBytes, 0);
                 }
-                else if (nowMs - holder.ProgressMs >= stallTimeoutMs && _waiting.Any(waiter => waiter.Owner != owner))
+                else if (++holder.StalledSweeps > MaxStalledSweeps && _waiting.Any(waiter => waiter.Owner != owner))
                 {
                     client.Evict();
                 }
@@ -170,6 +173,6 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
 
         public long SentBytes { get; set; }
 
-        public long ProgressMs { get; set; } = Environment.TickCount64;
+        public int StalledSweeps { get; set; }
     }
 }
