@@ -29,6 +29,7 @@ public sealed class BoundaryTests
     public async Task Json_WithAnotherContentType_Is415()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("enable-fault-injection", "true"));
+        await server.HasQuotaAsync();
         string before = await server.Client.GetStringAsync("/v1/cluster/settings");
         foreach ((string method, string target) in JsonEndpoints)
         {

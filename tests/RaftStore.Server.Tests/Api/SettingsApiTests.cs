@@ -17,8 +17,7 @@ public sealed class SettingsApiTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync(("request-timeout", "1m"), ("max-memory", "1GiB"));
-        await TestServer.UntilAsync(
-            async () => (await _server.Client.GetStringAsync(Path)).Contains("704643072", StringComparison.Ordinal), "the quota follows the memory");
+        await _server.HasQuotaAsync();
     }
 
     public async Task DisposeAsync() => await _server.DisposeAsync();

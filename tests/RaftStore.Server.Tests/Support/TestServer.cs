@@ -54,6 +54,11 @@ internal sealed class TestServer : IAsyncDisposable
     public T Service<T>()
         where T : notnull => _factory.Services.GetRequiredService<T>();
 
+    /// <summary>Waits until the leader has set the quota from its memory. That happens just after the node is ready.</summary>
+    public Task HasQuotaAsync() => UntilAsync(
+        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.QuotaBytes},", StringComparison.Ordinal),
+        "the quota follows the memory");
+
     /// <summary>Waits until the node serves linearizable reads.</summary>
     public Task BecomesReadyAsync() => UntilAsync(async () => (await Client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
 
