@@ -15,7 +15,7 @@ namespace RaftStore.Kv.State;
 /// <para>Each applied entry drops as many events as it created, <see cref="SpareTrims"/> more, and <see cref="TrimsPerMs"/> for each millisecond of cluster
 /// time since the previous entry, as far as <see cref="MayDrop"/> allows. If many events become droppable at once, they are dropped slowly, and the applying
 /// thread keeps most of its time for writes. Revisions are dropped whole: if one has more events than the entry's share, the next entries drop fewer until
-/// that is made up for. Since rules version 3, an entry also drops whatever it takes to make room for its own writes.</para>
+/// that is made up for. Since rules version 3, an entry also drops as much as its own writes need.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
@@ -25,7 +25,7 @@ internal sealed class KvState
     /// entries applied together then drop at most a thousand events beyond their own.</summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, that is at most about a tenth of the applying thread.</summary>
+    /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, that is up to a tenth of the applying thread.</summary>
     internal const int TrimsPerMs = 32;
 
     /// <summary>An entry drops events for the time since the previous entry, but for no more than this, in milliseconds. With <see cref="TrimsPerMs"/> that

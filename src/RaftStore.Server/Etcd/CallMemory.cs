@@ -17,7 +17,7 @@ internal sealed class CallMemory(MemoryBudget budget)
     /// <summary>gRPC's clients take less than 2 GiB in one message.</summary>
     private const long MaxResponseBytes = int.MaxValue - (32 << 20);
 
-    /// <summary>A response in base64 is a third longer, and is in a buffer that has room for more.</summary>
+    /// <summary>A response in base64 is a third longer, and is in a buffer with spare capacity.</summary>
     private const int JsonCopies = 4;
 
     private static readonly TimeSpan PublicPatience = TimeSpan.FromSeconds(10);

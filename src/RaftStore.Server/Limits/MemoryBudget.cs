@@ -8,7 +8,7 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>What the program, its threads and its buffers need, whatever the store holds.</summary>
     private const long FixedBytes = 128 << 20;
 
-    /// <summary>The longest command, with room to spare.</summary>
+    /// <summary>More than the longest command.</summary>
     private const long CommandBytes = 20 << 20;
 
     /// <summary>The budget without <c>--max-memory</c>, in bytes: the runtime's heap limit, which is three quarters of a container's memory unless it is set.
