@@ -117,7 +117,7 @@ public sealed class MemoryCaseTests : IDisposable
                 {
                     // Defect: a node that had stood still took its clients for stalled, and disconnected them.
                     node.Pause();
-                    await Task.Delay(TimeSpan.FromSeconds(3.5));
+                    await Eventually.PassAsync(TimeSpan.FromSeconds(3.5));
                     node.Resume();
                 }
             }
