@@ -34,6 +34,19 @@ public readonly struct KeyRange
     /// <summary>Whether the range holds every key.</summary>
     public bool IsEverything => _start.IsEmpty && _end.IsEmpty;
 
+    /// <summary>What a listing has left after one of its keys.</summary>
+    internal KeyRange After(ReadOnlyMemory<byte> key, bool reverse)
+    {
+        if (reverse)
+        {
+            return Between(_start, key);
+        }
+
+        // A prefix ends at the first longer key that does not begin with it. Bytes 0xFF at its end have no successor.
+        ReadOnlySpan<byte> prefix = _isPrefix ? _start.Span.TrimEnd(byte.MaxValue) : [];
+        return Between((byte[])[.. key.Span, 0], prefix.IsEmpty ? _end : (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)]);
+    }
+
     /// <summary>Writes the range as members of a transaction's operation, in base64.</summary>
     internal void Write(Utf8JsonWriter json)
     {

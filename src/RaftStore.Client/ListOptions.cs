@@ -9,6 +9,9 @@ public sealed class ListOptions
     /// <summary>The largest page that a server returns.</summary>
     public const int PageSizeMax = 1000;
 
+    /// <summary>The most items of a whole listing, at least 1; null for all. <see cref="RaftStoreClient.ListPageAsync"/> ignores it.</summary>
+    public long? Limit { get; init; }
+
     /// <summary>Whether to leave out the values.</summary>
     public bool KeysOnly { get; init; }
 

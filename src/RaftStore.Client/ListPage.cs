@@ -9,6 +9,6 @@ public sealed class ListPage
     /// <summary>The items in the order asked for.</summary>
     public required IReadOnlyList<KvItem> Items { get; init; }
 
-    /// <summary>Where the next page begins; null after the last page.</summary>
+    /// <summary>From <see cref="RaftStoreClient.ListPageAsync"/>: where the next page begins; null after the last page.</summary>
     public string? Cursor { get; init; }
 }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.CompilerServices;
 using System.Text;
 using RaftStore.Client.Http;
 using RaftStore.Client.Keys;
@@ -201,23 +200,19 @@ public sealed class RaftStoreClient : IDisposable
         return new ListPage { Revision = page.Revision, Items = page.Items ?? [], Cursor = page.More ? page.Cursor : null };
     }
 
-    /// <summary>Lists a range in byte order, all as of one revision. Holds one page in memory.</summary>
-    public async IAsyncEnumerable<KvItem> ListAsync(KeyRange range, ListOptions? options = null,
-        [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    /// <summary>Lists a range in byte order, all as of one revision, in one stream. If a connection breaks, it continues on another node.</summary>
+    /// <returns>At least one page, which may be empty. Only one is in memory.</returns>
+    /// <exception cref="RaftStoreException">Status 410: the revision was compacted while the caller paused, or a connection was broken.</exception>
+    public IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
     {
-        string? cursor = null;
-        do
-        {
-            ListPage page = await ListPageAsync(range, options, cursor, cancellationToken);
-            foreach (KvItem item in page.Items)
-            {
-                yield return item;
-            }
-
-            cursor = page.Cursor;
-        }
-        while (cursor is not null);
+        options ??= new ListOptions();
+        ArgumentOutOfRangeException.ThrowIfLessThan(Math.Min(options.PageSize, options.Limit ?? 1), 1, nameof(options));
+        return _runner.ListAsync(range, options, cancellationToken);
     }
+
+    /// <summary>The items of <see cref="ListPagesAsync"/>, one by one.</summary>
+    public IAsyncEnumerable<KvItem> ListAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default) =>
+        ListPagesAsync(range, options, cancellationToken).SelectMany(page => page.Items);
 
     /// <summary>Watches a range: returns every later change once and in order, until the caller stops. If a connection breaks, it continues on another node
     /// without missing a change.</summary>

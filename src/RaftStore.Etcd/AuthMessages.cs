@@ -24,7 +24,7 @@ public sealed record AuthStatusResponse
 {
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
     [ProtoMember(2)] public bool Enabled { get; init; }
-    [ProtoMember(3)] public ulong AuthRevision { get; init; }
+    [ProtoMember(3)][JsonPropertyName("authRevision")] public ulong AuthRevision { get; init; }
 }
 
 [ProtoContract]
@@ -40,6 +40,17 @@ public sealed record AuthNameRequest
     [ProtoMember(1)] public string? Name { get; init; }
     [ProtoMember(2)] public string? Password { get; init; }
     [ProtoMember(3)] public UserAddOptions? Options { get; init; }
+
+    /// <summary>In place of the password: its bcrypt hash, in base64.</summary>
+    [ProtoMember(4)][JsonPropertyName("hashedPassword")] public string? HashedPassword { get; init; }
+}
+
+[ProtoContract]
+public sealed record UserChangePasswordRequest
+{
+    [ProtoMember(1)] public string? Name { get; init; }
+    [ProtoMember(2)] public string? Password { get; init; }
+    [ProtoMember(3)][JsonPropertyName("hashedPassword")] public string? HashedPassword { get; init; }
 }
 
 [ProtoContract]
@@ -82,6 +93,9 @@ public sealed record Permission
 
     [ProtoMember(2)] public ReadOnlyMemory<byte> Key { get; init; }
     [ProtoMember(3)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+
+    /// <summary>Called by the serializer: to etcd's Go client, an empty end is not the same as a missing one.</summary>
+    public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
 
 [ProtoContract]

@@ -6,6 +6,8 @@ namespace RaftStore.Etcd;
 internal static class EtcdMethods
 {
     public static readonly Method<RangeRequest, RangeResponse> Range = Unary<RangeRequest, RangeResponse>("KV", "Range");
+    public static readonly Method<RangeRequest, RangeStreamResponse> RangeStream =
+        Of<RangeRequest, RangeStreamResponse>(MethodType.ServerStreaming, "KV", "RangeStream");
     public static readonly Method<PutRequest, PutResponse> Put = Unary<PutRequest, PutResponse>("KV", "Put");
     public static readonly Method<DeleteRangeRequest, DeleteRangeResponse> DeleteRange = Unary<DeleteRangeRequest, DeleteRangeResponse>("KV", "DeleteRange");
     public static readonly Method<TxnRequest, TxnResponse> Txn = Unary<TxnRequest, TxnResponse>("KV", "Txn");
@@ -35,6 +37,7 @@ internal static class EtcdMethods
     public static readonly Method<EmptyRequest, SnapshotResponse> Snapshot =
         Of<EmptyRequest, SnapshotResponse>(MethodType.ServerStreaming, "Maintenance", "Snapshot");
     public static readonly Method<MoveLeaderRequest, HeaderResponse> MoveLeader = Unary<MoveLeaderRequest, HeaderResponse>("Maintenance", "MoveLeader");
+    public static readonly Method<DowngradeRequest, HeaderResponse> Downgrade = Unary<DowngradeRequest, HeaderResponse>("Maintenance", "Downgrade");
 
     public static readonly Method<LockRequest, LockResponse> Lock = Unary<LockRequest, LockResponse>("v3lockpb.Lock", "Lock");
     public static readonly Method<UnlockRequest, HeaderResponse> Unlock = Unary<UnlockRequest, HeaderResponse>("v3lockpb.Lock", "Unlock");
@@ -58,7 +61,8 @@ internal static class EtcdMethods
     public static readonly Method<AuthNameRequest, AuthRolesResponse> UserGet = Unary<AuthNameRequest, AuthRolesResponse>("Auth", "UserGet");
     public static readonly Method<EmptyRequest, AuthUsersResponse> UserList = Unary<EmptyRequest, AuthUsersResponse>("Auth", "UserList");
     public static readonly Method<AuthNameRequest, HeaderResponse> UserDelete = Unary<AuthNameRequest, HeaderResponse>("Auth", "UserDelete");
-    public static readonly Method<AuthNameRequest, HeaderResponse> UserChangePassword = Unary<AuthNameRequest, HeaderResponse>("Auth", "UserChangePassword");
+    public static readonly Method<UserChangePasswordRequest, HeaderResponse> UserChangePassword =
+        Unary<UserChangePasswordRequest, HeaderResponse>("Auth", "UserChangePassword");
     public static readonly Method<UserGrantRoleRequest, HeaderResponse> UserGrantRole = Unary<UserGrantRoleRequest, HeaderResponse>("Auth", "UserGrantRole");
     public static readonly Method<UserRevokeRoleRequest, HeaderResponse> UserRevokeRole =
         Unary<UserRevokeRoleRequest, HeaderResponse>("Auth", "UserRevokeRole");

@@ -127,3 +127,10 @@ public sealed record CompactionResponse
 {
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
 }
+
+/// <summary>The next keys of a range. Only the last message has the header, <c>more</c> and the count.</summary>
+[ProtoContract]
+public sealed record RangeStreamResponse
+{
+    [ProtoMember(1)] public RangeResponse? RangeResponse { get; init; }
+}

@@ -7,7 +7,6 @@ namespace RaftStore.Etcd;
 
 /// <summary>A request without fields that matter here.</summary>
 [ProtoContract]
-[JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Skip)]
 public sealed record EmptyRequest;
 
 /// <summary>An answer that says no more than that the request is done.</summary>
@@ -68,6 +67,31 @@ public sealed record StatusResponse
     [ProtoMember(8)] public List<string>? Errors { get; init; }
     [ProtoMember(9)][JsonPropertyName("dbSizeInUse")] public long DbSizeInUse { get; init; }
     [ProtoMember(10)][JsonPropertyName("isLearner")] public bool IsLearner { get; init; }
+    [ProtoMember(11)][JsonPropertyName("storageVersion")] public string? StorageVersion { get; init; }
+    [ProtoMember(12)][JsonPropertyName("dbSizeQuota")] public long DbSizeQuota { get; init; }
+    [ProtoMember(13)][JsonPropertyName("downgradeInfo")] public DowngradeInfo? DowngradeInfo { get; init; }
+}
+
+[ProtoContract]
+public sealed record DowngradeInfo
+{
+    [ProtoMember(1)] public bool Enabled { get; init; }
+    [ProtoMember(2)][JsonPropertyName("targetVersion")] public string? TargetVersion { get; init; }
+}
+
+[JsonConverter(typeof(EnumNames<DowngradeAction>))]
+public enum DowngradeAction
+{
+    Validate,
+    Enable,
+    Cancel,
+}
+
+[ProtoContract]
+public sealed record DowngradeRequest
+{
+    [ProtoMember(1)] public DowngradeAction Action { get; init; }
+    [ProtoMember(2)] public string? Version { get; init; }
 }
 
 /// <summary>A hash of this member's data.</summary>
@@ -75,8 +99,9 @@ public sealed record StatusResponse
 public sealed record HashResponse
 {
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
-    [ProtoMember(2)][JsonNumberHandling(JsonNumberHandling.Strict)] public uint Hash { get; init; }
+    [ProtoMember(2)] public uint Hash { get; init; }
     [ProtoMember(3)] public long CompactRevision { get; init; }
+    [ProtoMember(4)] public long HashRevision { get; init; }
 }
 
 [ProtoContract]
@@ -91,6 +116,7 @@ public sealed record SnapshotResponse
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
     [ProtoMember(2)] public ulong RemainingBytes { get; init; }
     [ProtoMember(3)] public ReadOnlyMemory<byte> Blob { get; init; }
+    [ProtoMember(4)] public string? Version { get; init; }
 }
 
 [ProtoContract]

@@ -18,7 +18,7 @@ public sealed record KvLimits
     /// <summary>What a version in history counts besides its key and value before rules version 3, in bytes. The quota counts nothing then.</summary>
     internal const int VersionOverheadBytesBeforeV3 = 128;
 
-    /// <summary>The limits of an empty store, under rules version 1. See <see cref="ForRulesV3"/>.</summary>
+    /// <summary>The limits of an empty store, under rules version 1. See <see cref="Upgrade"/>.</summary>
     public static readonly KvLimits Default = new();
 
     /// <summary>The operator's quota in bytes, or <see cref="None"/>.</summary>
@@ -31,7 +31,7 @@ public sealed record KvLimits
     public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : Default.QuotaBytes;
 
     /// <summary>The longest key that a put may have, in bytes.</summary>
-    public int KeyBytesMax { get; init; } = KvCommand.KeyBytesMax;
+    public int KeyBytesMax { get; init; } = KvCommand.KeyBytesMaxBeforeV4;
 
     /// <summary>The largest value that a put may have, in bytes.</summary>
     public int ValueBytesMax { get; init; } = 1 << 20;
@@ -69,11 +69,22 @@ public sealed record KvLimits
         && HistoryRevisionsMin >= 0
         && ClientLeasesMax >= 0;
 
-    /// <summary>The limits after the upgrade to rules version 3: quota, age and range are no longer limited, unless the operator has changed them.</summary>
-    internal KvLimits ForRulesV3() => this with
+    /// <summary>The limits after the upgrade to a version from the one before. Those that the operator has not changed get its defaults.</summary>
+    internal KvLimits Upgrade(RulesVersion version) => version switch
     {
-        QuotaBytes = QuotaBytes == Default.QuotaBytes ? None : QuotaBytes,
-        HistoryAgeMs = HistoryAgeMs == Default.HistoryAgeMs ? None : HistoryAgeMs,
-        RangeKeysMax = RangeKeysMax == Default.RangeKeysMax ? None : RangeKeysMax,
+        RulesVersion.V3 => this with
+        {
+            QuotaBytes = QuotaBytes == Default.QuotaBytes ? None : QuotaBytes,
+            HistoryAgeMs = HistoryAgeMs == Default.HistoryAgeMs ? None : HistoryAgeMs,
+            RangeKeysMax = RangeKeysMax == Default.RangeKeysMax ? None : RangeKeysMax,
+        },
+        RulesVersion.V4 => this with
+        {
+            KeyBytesMax = KeyBytesMax == Default.KeyBytesMax ? KvCommand.KeyBytesMax : KeyBytesMax,
+
+            // etcd's limit for a whole request.
+            ValueBytesMax = ValueBytesMax == Default.ValueBytesMax ? 1536 << 10 : ValueBytesMax,
+        },
+        _ => this,
     };
 }

@@ -100,7 +100,8 @@ public sealed class KvSetting
     public bool Allows(long value) => (value >= Least && value <= Most) || (AllowsNone && value == KvLimits.None);
 
     /// <summary>The rules that must be in force before that value is proposed, because older builds cannot read it.</summary>
-    public RulesVersion RulesFor(long value) => IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
+    public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > KvCommand.KeyBytesMaxBeforeV4 ? RulesVersion.V4
+        : IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 
     /// <summary>Reads its value from those limits.</summary>
     public long ValueIn(KvLimits limits) => _read(limits);

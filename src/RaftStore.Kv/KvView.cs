@@ -17,7 +17,7 @@ public sealed class KvView
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
         (UsedBytes, LiveBytes, HistoryBytes) = (state.UsedBytes, state.LiveBytes, state.HistoryBytes);
-        HasDroppedRevision = state.HasDroppedRevision;
+        (HasDroppedRevision, IsFull) = (state.HasDroppedRevision, state.IsFull);
     }
 
     /// <summary>The revision of the store.</summary>
@@ -25,6 +25,9 @@ public sealed class KvView
 
     /// <summary>The oldest readable revision.</summary>
     public long CompactedRevision => Summary.CompactedRevision;
+
+    /// <summary>False until the first compaction, even one at revision 0.</summary>
+    public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
     /// <summary>The oldest revision from which all changes can be listed. It is <see cref="CompactedRevision"/>, or the one after that if that revision
     /// replaced many megabytes, or if this node has loaded a snapshot since: a snapshot lacks the changes of the compacted revision itself.</summary>
@@ -57,6 +60,10 @@ public sealed class KvView
 
     /// <summary>What history counts towards <see cref="KvLimits.HistoryBytesMax"/>, in bytes.</summary>
     public long HistoryBytes { get; }
+
+    /// <summary>True if the quota refused the last write that needed room, and there is no more room since. This is what this node has seen since it
+    /// loaded the store, so it is not part of the replicated state.</summary>
+    public bool IsFull { get; }
 
     /// <summary>True if the changes of the dropped revision can still be listed.</summary>
     internal bool HasDroppedRevision { get; }

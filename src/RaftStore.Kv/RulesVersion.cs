@@ -15,6 +15,9 @@ public enum RulesVersion
     /// <summary>The quota counts memory, history gives way to puts, no range is too large, and the changes of a revision keep their order.</summary>
     V3 = 3,
 
+    /// <summary>Sizes, transactions and names are as free as etcd's, and a new leader keeps the time that a lease has left.</summary>
+    V4 = 4,
+
     /// <summary>The newest version that this build supports.</summary>
-    Latest = V3,
+    Latest = V4,
 }

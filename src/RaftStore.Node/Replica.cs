@@ -89,7 +89,9 @@ public sealed class Replica
     /// <param name="command">A command encoded by <see cref="KvCommand"/>.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public ValueTask<WriteOutcome> WriteAsync(ReadOnlyMemory<byte> command, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool)
+    /// <param name="waitsForLeader">True to wait until the deadline even if an election has long been overdue.</param>
+    public ValueTask<WriteOutcome> WriteAsync(
+        ReadOnlyMemory<byte> command, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
     {
         ArgumentOutOfRangeException.ThrowIfZero(command.Length, nameof(command));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.CommandBytesMax, nameof(command));
@@ -104,6 +106,7 @@ public sealed class Replica
         write.HeldBytes = command.Length;
         write.DeadlineMs = deadlineMs;
         write.ResumeOn = resumeOn;
+        write.WaitsForLeader = waitsForLeader;
 
         // Make the task first: once the pump has the waiter, it may complete at any moment.
         ValueTask<WriteOutcome> task = write.CreateTask();
@@ -120,8 +123,8 @@ public sealed class Replica
     /// <summary>Completes once <see cref="View"/> includes everything that any node had answered before the call, so that reading it is linearizable.
     /// All waiting reads share one confirmation.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
-    public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool)
-        => EnqueueRead(revision: 0, deadlineMs, resumeOn);
+    public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
+        => EnqueueRead(revision: 0, deadlineMs, resumeOn, waitsForLeader);
 
     /// <summary>Completes once <see cref="View"/> has reached that revision.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
@@ -250,12 +253,13 @@ public sealed class Replica
     /// <summary>Tells all waiting callers that the node has stopped. The pump thread's last act.</summary>
     internal void AbandonWaiters() => _pass.Stop();
 
-    private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ResumeOn resumeOn)
+    private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ResumeOn resumeOn, bool waitsForLeader = false)
     {
         ReadWaiter read = _readPool.Rent();
         read.Revision = revision;
         read.DeadlineMs = deadlineMs;
         read.ResumeOn = resumeOn;
+        read.WaitsForLeader = waitsForLeader;
         ValueTask<RefusalReason> task = read.CreateTask();
         RefusalReason refusal = _inputs.TryAdd(read);
         if (refusal == RefusalReason.None)

@@ -47,6 +47,9 @@ public enum RefusalReason
 
     /// <summary>The command is beyond the quota of the node that the client asked. The server decides this before the replica sees the command.</summary>
     NodeQuota,
+
+    /// <summary>The command needs newer rules than all members are known to support. The server decides this, too.</summary>
+    OldRules,
 }
 
 /// <summary>The outcome of a write.</summary>

@@ -67,19 +67,20 @@ public sealed partial class Program
         await using WebApplication app = ServerApp.Build(settings, configurationFile, new ImmediateExit(ExitNow));
         ILogger logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Host");
         ServerLog.Starting(logger, ServerVersion.Text, settings.Name, settings.DataPath);
+        string flags = settings.MetricsListen.IsEmpty ? "--listen" : "--listen or --metrics-listen";
         try
         {
             await StartAsync(app, logger);
         }
         catch (IOException exception) when (exception.InnerException is AddressInUseException)
         {
-            throw new SettingsException($"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with --listen.");
+            throw new SettingsException($"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with {flags}.");
         }
         catch (SocketException exception)
         {
             throw new SettingsException(
-                $"--listen {string.Join(',', settings.Listen)} cannot be bound: {exception.Message.TrimEnd('.')}. Use an address of this machine, and a "
-                + $"port that this user may open.");
+                $"{flags} {string.Join(',', settings.Listen.Concat(settings.MetricsListen))} cannot be bound: {exception.Message.TrimEnd('.')}. Use an "
+                + "address of this machine, and a port that this user may open.");
         }
 
         ServerLog.Listening(logger, string.Join(", ", app.Urls));

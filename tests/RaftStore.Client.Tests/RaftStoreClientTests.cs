@@ -146,10 +146,14 @@ public sealed class RaftStoreClientTests
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
         var items = new List<KvItem>();
-        await foreach (KvItem item in client.ListAsync(KeyRange.Prefix("x/"), new ListOptions { PageSize = 2, KeysOnly = true, Reverse = true }))
+        string? cursor = null;
+        do
         {
-            items.Add(item);
+            ListPage page = await client.ListPageAsync(KeyRange.Prefix("x/"), new ListOptions { PageSize = 2, KeysOnly = true, Reverse = true }, cursor);
+            items.AddRange(page.Items);
+            cursor = page.Cursor;
         }
+        while (cursor is not null);
 
         Assert.Equal(["a", "b", "c"], items.Select(item => Encoding.UTF8.GetString(item.Key.Span)));
         Assert.Equal([0x00, 0xFF], items[0].Value.ToArray());

@@ -54,11 +54,12 @@ public sealed class WordTests
     public void Source_CallsHidingSyncErrors_AreAbsent()
         => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal)), SwallowsSyncErrors, codeOnly: true));
 
-    // ClientTls needs the callback to learn a client's authority. ClientTlsTests show that it refuses foreign, expired and missing certificates.
+    // ClientTls needs the callback to learn a client's authority, and TrustAnchors to trust an intermediate one. ClientTlsTests and TrustAnchorsTests show
+    // that they refuse foreign, forged, expired and missing certificates.
     [Fact]
     public void Source_SkippedCertificateChecks_AreAbsent()
         => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
-            .Except(["src/RaftStore.Server/Security/ClientTls.cs"]), SkipsCertificates, codeOnly: true));
+            .Except(["src/RaftStore.Server/Security/ClientTls.cs", "src/kvctl/CommandLine/TrustAnchors.cs"]), SkipsCertificates, codeOnly: true));
 
     [Fact]
     public void Tests_Sleeping_IsAbsent()

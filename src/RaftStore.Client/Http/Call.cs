@@ -36,6 +36,9 @@ internal sealed class Call
     /// <summary>The media type of the body; null sends none.</summary>
     public string? ContentType { get; init; }
 
+    /// <summary>The media type to ask for; null sends none.</summary>
+    public string? Accept { get; init; }
+
     /// <summary>A conditional header, if any.</summary>
     public (string Name, string Value)? Condition { get; init; }
 

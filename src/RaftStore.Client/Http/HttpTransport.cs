@@ -122,6 +122,11 @@ internal sealed class HttpTransport : IDisposable
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
         request.Headers.Authorization = _authorization;
+        if (call.Accept is { } accept)
+        {
+            request.Headers.Accept.ParseAdd(accept);
+        }
+
         if (call.OnlyEndpoint is null && ClusterId is { } cluster)
         {
             request.Headers.TryAddWithoutValidation(Answer.ClusterHeader, cluster);

@@ -56,6 +56,10 @@ internal sealed class RequestRunner : IDisposable
     public Task<SnapshotResult> DownloadAsync(string target, Stream stream, IProgress<long>? progress, CancellationToken cancellationToken) =>
         new SnapshotDownload(_options, _cluster, _endpoints, target).RunAsync(stream, progress, cancellationToken);
 
+    /// <summary>Reads a listing; see <see cref="ListStream"/>.</summary>
+    public IAsyncEnumerable<ListPage> ListAsync(KeyRange range, ListOptions options, CancellationToken cancellationToken) =>
+        new ListStream(_options, _cluster, _endpoints, range, options).RunAsync(cancellationToken);
+
     /// <summary>Reads a watch; see <see cref="WatchRun"/>.</summary>
     public IAsyncEnumerable<WatchUpdate> WatchAsync(string target, long? from, CancellationToken cancellationToken) =>
         new WatchRun(_options, _cluster, _endpoints, target).RunAsync(from, cancellationToken);

@@ -8,6 +8,9 @@ internal sealed class StreamStart(RaftStoreClientOptions options, ClusterPin clu
 
     private readonly FailureLog _failure = new();
 
+    /// <summary>The media type to ask for; null for the route's default.</summary>
+    public string? Accept { get; init; }
+
     /// <summary>Asks each endpoint in turn until one sends.</summary>
     /// <returns>An answer with status 200 whose body is still to be read.</returns>
     /// <exception cref="RaftStoreException">A node refused for good, or none sent in time.</exception>
@@ -47,7 +50,7 @@ internal sealed class StreamStart(RaftStoreClientOptions options, ClusterPin clu
     private async Task<HttpResponseMessage?> AskAsync(int index, string target, CancellationToken total)
     {
         Uri endpoint = endpoints.All[index];
-        var call = new Call { Method = HttpMethod.Get, Target = target };
+        var call = new Call { Method = HttpMethod.Get, Target = target, Accept = Accept };
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(total);
         if (endpoints.All.Length > 1)
         {

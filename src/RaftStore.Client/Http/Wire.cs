@@ -53,7 +53,10 @@ internal static class Wire
 
     internal sealed record TokenList(TokenInfo[] Tokens);
 
-    internal sealed record Problem(string? Type = null, string? Title = null, string? Detail = null, string? Leader = null, string? Outcome = null);
+    internal sealed record Problem(
+        string? Type = null, string? Title = null, string? Detail = null, string? Leader = null, string? Outcome = null, int Status = 0);
+
+    internal sealed record ErrorLine(Problem Error);
 }
 
 /// <summary>Generated serializers, so that no reflection is needed at run time.</summary>
@@ -82,7 +85,7 @@ internal static class Wire
 [JsonSerializable(typeof(Wire.RoleList))]
 [JsonSerializable(typeof(Wire.TokenList))]
 [JsonSerializable(typeof(TokenInfo))]
-[JsonSerializable(typeof(Wire.Problem))]
+[JsonSerializable(typeof(Wire.ErrorLine))]
 [JsonSerializable(typeof(ClusterStatus))]
 [JsonSerializable(typeof(NodeFaults))]
 [JsonSerializable(typeof(NodeStatus))]

@@ -17,6 +17,14 @@ public sealed record AuthAccount(
     /// <summary>The account of the cluster itself, for what its nodes do without a caller. It may do everything.</summary>
     public const long ClusterNumber = 1;
 
+    /// <summary>The <see cref="Secret"/> of a user whose password was left empty. No password fits it.</summary>
+    public const string LockedSecret = "!";
+
+    /// <summary>True if the secret is a bcrypt hash, which a client of etcd's API has made.</summary>
+    public bool HasBcryptHash => Secret.StartsWith("$2", StringComparison.Ordinal);
+
+    internal override bool NeedsV4 => base.NeedsV4 || !Roles.All(IsPlainName) || HasBcryptHash || Secret == LockedSecret;
+
     internal override AuthKind Kind => IsToken ? AuthKind.Token : AuthKind.User;
 
     internal static AuthAccount? Read(string name, bool isToken, ref AuthBytes source)

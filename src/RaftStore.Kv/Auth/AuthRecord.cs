@@ -7,8 +7,11 @@ namespace RaftStore.Kv;
 /// <param name="Name">Its name; see <see cref="IsName"/>.</param>
 public abstract record AuthRecord(string Name)
 {
-    /// <summary>The longest name.</summary>
-    public const int NameLengthMax = 64;
+    /// <summary>The longest name, in UTF-16 code units.</summary>
+    public const int NameLengthMax = 1024;
+
+    /// <summary>The longest plain name; see <see cref="IsPlainName"/>.</summary>
+    public const int MaxPlainNameLength = 64;
 
     /// <summary>The longest record, in bytes.</summary>
     public const int BytesMax = 64 << 10;
@@ -25,9 +28,15 @@ public abstract record AuthRecord(string Name)
     /// <summary>True if both have the same kind and name, so that one takes the other's place.</summary>
     public bool IsSameAs(AuthRecord other) => Id == other.Id;
 
+    /// <summary>True if a build from before rules version 4 could not use it.</summary>
+    internal virtual bool NeedsV4 => !IsPlainName(Name);
+
     /// <summary>True if this can be a name.</summary>
-    public static bool IsName(string text) =>
-        text.Length is >= 1 and <= NameLengthMax && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
+    public static bool IsName(string text) => text.Length is >= 1 and <= NameLengthMax;
+
+    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4 there are no others.</summary>
+    public static bool IsPlainName(string text) =>
+        text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
 
     /// <summary>Encodes it.</summary>
     internal byte[] ToRecord()

@@ -67,6 +67,9 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     static byte ICommand<ChangeAuthCommand>.Kind => Kind;
 
+    /// <inheritdoc cref="AuthRecord.NeedsV4"/>
+    internal bool NeedsV4 => Puts.Any(record => record.NeedsV4);
+
     private long Revision { get; }
 
     private bool IsEnabled { get; }

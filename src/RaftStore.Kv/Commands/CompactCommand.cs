@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv;
 
@@ -71,6 +72,13 @@ public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
         if (Revision > state.Revision)
         {
             return entry.Unchanged(KvStatus.FutureRevision);
+        }
+
+        if (Revision == 0 && state is { CompactedRevision: 0, Rules: >= RulesVersion.V4 }
+            && state.Tables.Get<CompactionTable>() is { IsZeroCompacted: false } table)
+        {
+            table.IsZeroCompacted = true;
+            return entry.Unchanged(KvStatus.Done);
         }
 
         if (Revision <= state.CompactedRevision)

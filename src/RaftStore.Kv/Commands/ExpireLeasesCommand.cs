@@ -1,13 +1,14 @@
 using System.Collections;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv;
 
 /// <summary>Ends the leases whose time is over, and deletes their keys in one revision. It also forgets old results. Only the leader's own job proposes
 /// it.</summary>
-/// <param name="Term">The leader's term. The first such command of a term ends nothing: it renews all leases, because nobody could while there was no
-/// leader. So an earlier leader, back after a pause, can end nothing either.</param>
+/// <param name="Term">The leader's term. The first such command of a term ends nothing: it extends all leases, because nobody could renew while there
+/// was no leader. So an earlier leader, back after a pause, can end nothing either.</param>
 /// <param name="Work">After this many leases and keys it ends no further lease; from 1 to <see cref="WorkMax"/>.</param>
 /// <remarks>
 /// <code>
@@ -68,7 +69,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         }
         else if (state.Leases.Count > 0)
         {
-            state.Leases.RenewAll(Term, state.ClusterTimeMs);
+            state.Leases.ExtendAll(new LeaderSpan(Term, state.ClusterTimeMs, KeepsTimeLeft: state.Rules >= RulesVersion.V4));
         }
 
         return entry.Unchanged(KvStatus.Done);

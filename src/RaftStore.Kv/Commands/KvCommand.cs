@@ -1,4 +1,5 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv;
 
@@ -7,7 +8,10 @@ namespace RaftStore.Kv;
 public static class KvCommand
 {
     /// <summary>The longest key, in bytes.</summary>
-    public const int KeyBytesMax = 4096;
+    public const int KeyBytesMax = Mvcc.KeyVersion.MaxKeyBytes;
+
+    /// <summary>The longest key before rules version 4, in bytes.</summary>
+    internal const int KeyBytesMaxBeforeV4 = 4096;
 
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
     public const int ValueBytesMax = 16 << 20;
@@ -16,7 +20,7 @@ public static class KvCommand
     public const int RangeKeysMax = 10_000;
 
     /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that
-    /// another node waits for must fit into one frame, with room for the results of <see cref="KvTransaction.TotalMax"/> operations.</summary>
+    /// another node waits for must fit into one frame, with room for the results of <see cref="KvTransaction.MaxPlainTotal"/> operations.</summary>
     public const int ResultBytesMax = ValueBytesMax + (16 << 10);
 
     /// <summary>True if a key can have this many bytes. The cluster's settings may allow less.</summary>
@@ -31,6 +35,14 @@ public static class KvCommand
     /// <returns>Null if it may be proposed.</returns>
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
         Check(command) ?? (CommandList.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
+
+    /// <summary>The rules that must be in force before a command is proposed, because older builds cannot read it or its result.</summary>
+    /// <param name="command">Has passed <see cref="Check"/>, and contains no other command.</param>
+    public static RulesVersion RulesFor(ReadOnlySpan<byte> command) =>
+        (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
+        || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > KeyBytesMaxBeforeV4)
+        || (CommandLayout.TryRead(command, out ChangeAuthCommand auth) && auth.NeedsV4)
+            ? RulesVersion.V4 : RulesVersion.V1;
 
     /// <summary>Whether somebody may ask for a command that has passed <see cref="Check"/>, as far as can be told without the state that it will
     /// meet.</summary>

@@ -111,8 +111,8 @@ public readonly record struct LeaseTerms(long Id, long TtlMs);
 /// </remarks>
 public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
 {
-    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. Only rules version 1 lets longer ones through.</summary>
-    public const int MaxBytes = KvCommand.ResultBytesMax + ((KvTransaction.TotalMax + 1) * HeaderBytes);
+    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. A longer one is not forwarded.</summary>
+    public const int MaxBytes = KvCommand.ResultBytesMax + ((KvTransaction.MaxPlainTotal + 1) * HeaderBytes);
 
     /// <summary>How deeply parts may be nested: 128 transactions, a read in the last one, and its items.</summary>
     internal const int DepthMax = 130;
@@ -120,8 +120,10 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>Bytes that a result with an item takes in addition to the key and the value.</summary>
     internal const int ItemBytes = HeaderBytes + ItemHeaderBytes;
 
+    /// <summary>Bytes of a result without an item, a lease or parts.</summary>
+    internal const int HeaderBytes = 32;
+
     private const byte Format = 1;
-    private const int HeaderBytes = 32;
     private const int ItemHeaderBytes = 40;
     private const int LeaseBytes = 16;
     private const int DeferredHeaderBytes = 8;

@@ -180,7 +180,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     bool ICommand<PutCommand>.IsAllowed(AccountRights rights, KvState? state)
     {
-        bool reveals = WantsPrevious || KeepsValue || Lease.Kind == PutLeaseKind.Kept || Condition.Kind != KvConditionKind.None;
+        bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None
+            || ((KeepsValue || Lease.Kind == PutLeaseKind.Kept) && state is { Rules: < RulesVersion.V4 });
         return rights.MayWrite(Key) && (!reveals || rights.MayRead(Key)) && (state is null || Lease.IsAllowed(rights, state));
     }
 

@@ -53,14 +53,9 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
 
     KvResult ICommand<UpgradeRulesCommand>.Apply(AppliedEntry entry)
     {
-        if (Version > entry.State.Rules)
+        for (KvState state = entry.State; state.Rules < Version;)
         {
-            if (Version >= RulesVersion.V3 && entry.State.Rules < RulesVersion.V3)
-            {
-                entry.State.Limits = entry.State.Limits.ForRulesV3();
-            }
-
-            entry.State.Rules = Version;
+            state.Limits = state.Limits.Upgrade(++state.Rules);
         }
 
         return entry.Unchanged(KvStatus.Done);

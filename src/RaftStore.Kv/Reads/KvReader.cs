@@ -24,13 +24,13 @@ public readonly ref struct KvChangeSpan
     /// <summary>The new version.</summary>
     public KvItemSpan Item { get; }
 
-    /// <summary>Looks up the version that the change replaced or deleted. O(log n).</summary>
-    /// <returns>False if it created the key.</returns>
+    /// <summary>Looks up what the key held before the change's revision, as etcd does. O(log n).</summary>
+    /// <returns>False if the change created the key, or its revision did.</returns>
     public bool TryGetPrevious(out KvItemSpan previous)
     {
-        KeyVersion? found = _store.FindReplaced(Item.Key, Item.Stamp);
-        previous = found is { } version ? version.AsSpan() : default;
-        return found is not null;
+        KeyVersion? found = Item.Version == 1 ? null : _store.Find(Item.Key, ChangeId.EndOf(Item.ModRevision - 1));
+        previous = found is { IsTombstone: false } version ? version.AsSpan() : default;
+        return previous.Version > 0;
     }
 }
 

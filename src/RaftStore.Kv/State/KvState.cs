@@ -53,6 +53,9 @@ internal sealed class KvState
     // How many events the current entry may still drop; below 0 if it has already dropped too many.
     private long _share;
 
+    // The room that was left when the quota refused the last write that needed some; null if it was accepted.
+    private long? _refusedRoomBytes;
+
     private readonly SettingsTable _settings;
     private readonly RulesTable _rules;
 
@@ -142,6 +145,9 @@ internal sealed class KvState
     /// <summary>The part of <see cref="UsedBytes"/> that does not give way to puts: since rules version 3 all but history, before that everything.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
+    /// <inheritdoc cref="KvView.IsFull"/>
+    internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _refusedRoomBytes;
+
     /// <summary>The change after which the state is as it is now.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
@@ -166,8 +172,17 @@ internal sealed class KvState
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="bytes">What it stores.</param>
     /// <param name="growthBytes">By how much it raises <see cref="LiveBytes"/>, if that differs since rules version 3.</param>
-    internal bool HasRoomFor(long bytes, long? growthBytes = null) => !Limits.IsReadOnly
-        && ((IsV3 && growthBytes <= 0) || LiveBytes + (IsV3 ? growthBytes ?? bytes : bytes) <= Limits.EffectiveQuotaBytes);
+    internal bool HasRoomFor(long bytes, long? growthBytes = null)
+    {
+        if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
+        {
+            return !Limits.IsReadOnly;
+        }
+
+        long roomBytes = Limits.EffectiveQuotaBytes - LiveBytes;
+        _refusedRoomBytes = (IsV3 ? growthBytes ?? bytes : bytes) <= roomBytes ? null : roomBytes;
+        return _refusedRoomBytes is null;
+    }
 
     /// <summary>Whether the entry's sender may renew or end a lease, with its keys and its lock. True if there is no such lease.</summary>
     internal bool MayControlLease(long id, AccountRights rights)

@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Tables;
 
 /// <summary>All leases. A key knows its lease, and a lease its keys; snapshots hold only the former.</summary>
 /// <remarks>
-/// A lease ends a time to live after its last renewal. While there is no leader nobody can renew, so each new leader renews all leases at once: the table
-/// notes when, and a lease counts from there if its own renewal is older.
+/// A lease ends a time to live after its last renewal. While there is no leader nobody can renew, so each new leader gives all holders time to
+/// reconnect: the table notes when, and no lease ends soon after that (<see cref="LeaderSpan"/>).
 /// <para>The order in which leases end must not be rebuilt for that. So a lease's place in it may be earlier than its real end, but never later. If the first
 /// lease in the order is at its real end, no other ends earlier. If it is not, it moves there, and the next one is first. All nodes therefore end the same
 /// leases in the same order, although their places may differ.</para>
@@ -35,7 +35,7 @@ internal sealed class LeaseTable : Table
     /// <summary>The cluster time before which no lease ends; <see cref="long.MaxValue"/> if there are none.</summary>
     internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.PlaceMs;
 
-    /// <summary>The term whose leader last renewed all leases; 0 for none.</summary>
+    /// <summary>The term whose leader last extended all leases; 0 for none.</summary>
     internal long Term => _leader.Term;
 
     internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum);
@@ -89,11 +89,19 @@ internal sealed class LeaseTable : Table
         }
     }
 
-    /// <summary>Renews all leases, for the leader of a new term.</summary>
-    internal void RenewAll(long term, long nowMs)
+    /// <summary>Extends all leases, for the leader of a new term.</summary>
+    internal void ExtendAll(LeaderSpan leader)
     {
-        _leader = new LeaderSpan(term, nowMs);
-        _view = null;
+        bool mayEndEarlier = leader.KeepsTimeLeft && !_leader.KeepsTimeLeft;
+        (_leader, _view) = (leader, null);
+        if (mayEndEarlier)
+        {
+            _order.Clear();
+            foreach (KvLease lease in _leases.Values)
+            {
+                Put(Place(lease));
+            }
+        }
     }
 
     /// <summary>Removes a lease. Its keys stay, and lose it when they are next changed.</summary>
@@ -206,21 +214,25 @@ internal sealed class LeaseTable : Table
     }
 }
 
-/// <summary>When the leader of a term renewed all leases.</summary>
-internal readonly record struct LeaderSpan(long Term, long RenewedMs)
+/// <summary>When the leader of a term extended all leases.</summary>
+/// <param name="KeepsTimeLeft">False before rules version 4: then every lease got its whole time to live again.</param>
+internal readonly record struct LeaderSpan(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
+    /// <summary>How long a holder has to reconnect, in milliseconds, unless its time to live is shorter.</summary>
+    internal const long GraceMs = 10_000;
+
     /// <summary>The cluster time at which a lease ends, unless it is renewed again.</summary>
-    internal long EndOf(KvLease lease) => Math.Max(lease.RenewedMs, RenewedMs) + lease.TtlMs;
+    internal long EndOf(KvLease lease) => Math.Max(lease.RenewedMs + lease.TtlMs, RenewedMs + (KeepsTimeLeft ? Math.Min(lease.TtlMs, GraceMs) : lease.TtlMs));
 }
 
 /// <summary>All leases as of one applied index.</summary>
 /// <remarks>
-/// One record for the last leader that renewed all leases, if there was one, then one per lease, in the order of their ids:
+/// One record for the last leader that extended all leases, if there was one, then one per lease, in the order of their ids:
 /// <code>
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
 /// 16  i64  cluster time of the renewal
-/// 24  i64  0, or 1 if the lease is of one key, or 2 for a session
+/// 24  i64  0, or 1 if the leader kept the time left or the lease is of one key, or 2 for a session
 /// 32  i64  0, or up to which sequence number the session's idempotency keys are settled
 /// 40  i64  0, or the account that made it
 /// </code>
@@ -236,7 +248,7 @@ public sealed class LeasesView : TableView
     {
         _leases = leases;
         _leader = leader;
-        Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]));
+        Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]) + (leader.KeepsTimeLeft ? 1UL : 0));
     }
 
     /// <summary>What a lease counts towards the quota: about what it takes in memory, which is more than its record.</summary>
@@ -262,7 +274,7 @@ public sealed class LeasesView : TableView
         byte[] record = new byte[RecordBytes];
         if (_leader.Term > 0)
         {
-            Write(record, 0, _leader.Term, _leader.RenewedMs, 0, 0, 0);
+            Write(record, 0, _leader.Term, _leader.RenewedMs, _leader.KeepsTimeLeft ? 1 : 0, 0, 0);
             yield return record;
         }
 
@@ -299,8 +311,8 @@ public sealed class LeasesView : TableView
         long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
         if (id == 0)
         {
-            leader = new LeaderSpan(number, renewedMs);
-            return number > 0 && renewedMs >= 0 && kind == 0 && settledUpTo == 0 && owner == 0;
+            leader = new LeaderSpan(number, renewedMs, KeepsTimeLeft: kind == 1);
+            return number > 0 && renewedMs >= 0 && kind is 0 or 1 && settledUpTo == 0 && owner == 0;
         }
 
         lease = new KvLease(id, number, renewedMs, kind == 1) { IsSession = kind == 2, SettledUpTo = settledUpTo, Owner = owner };

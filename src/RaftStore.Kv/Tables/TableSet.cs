@@ -21,6 +21,7 @@ internal sealed class TableSet
             new AuthTable(),
             new LoginTable(),
             new RulesTable(),
+            new CompactionTable(),
             .. others,
         ];
         _views = new TableViews(FreezeEach());

@@ -4,8 +4,8 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Transactions;
 
-/// <summary>The keys that operations of a transaction change. A revision changes each key at most once, so no key may be put twice, or put and deleted. Two
-/// deletes may overlap, and so may the two branches of a transaction, because only one of them is carried out.</summary>
+/// <summary>The keys that operations of a transaction change. In a plain transaction, no key is put twice, or put and deleted. Two deletes may
+/// overlap, and so may the two branches of a transaction, because only one of them is carried out.</summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {
     private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = new(expectedPuts);

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv;
 
@@ -20,9 +21,8 @@ namespace RaftStore.Kv;
 /// <param name="failure">Carried out if one does not hold.</param>
 public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand
 {
-    /// <summary>Maximum number of comparisons and operations in all branches together, nested ones included. It bounds the time to check
-    /// them.</summary>
-    public const int TotalMax = 512;
+    /// <summary>The most comparisons and operations of a plain transaction, in all branches together; see <see cref="Check"/>.</summary>
+    public const int MaxPlainTotal = 512;
 
     /// <summary>The most comparisons, and the most operations in each branch. As in etcd, a nested transaction may have what its parent leaves.</summary>
     public const int OperationsMax = 128;
@@ -42,8 +42,10 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>True if no branch can change anything. Then the transaction can be answered by <see cref="KvReader.Read(KvTransaction)"/>.</summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
-    /// <summary>Returns what is wrong with it, or null: too many operations, or two that change the same key.</summary>
-    public string? Check() => KvCommand.Check(Encode().Span);
+    /// <summary>Checks that it is plain: it has at most <see cref="MaxPlainTotal"/> parts, and changes no key twice. Our own API takes no others, nor did
+    /// the rules before version 4.</summary>
+    /// <returns>What is wrong with it, or null.</returns>
+    public string? Check() => TransactionPlan.Read(Encode(), out TransactionPlan plan) ?? plan.CheckPlain();
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()

@@ -12,6 +12,9 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     private TransactionCommand(TransactionPlan plan) => _plan = plan;
 
+    /// <inheritdoc cref="TransactionPlan.NeedsV4"/>
+    internal bool NeedsV4 => _plan.NeedsV4;
+
     static byte ICommand<TransactionCommand>.Kind => KvTransaction.Kind;
 
     static bool ICommand<TransactionCommand>.MayGrow(ReadOnlySpan<byte> bytes)
@@ -30,6 +33,12 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
+        // No node proposes this. But it can be decoded, and must not stop the store.
+        if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
+        {
+            return entry.Unchanged(KvStatus.RangeTooLarge);
+        }
+
         entry.GoOnWith(CheckAndCarryOut(_plan, entry));
         return entry.Result;
     }

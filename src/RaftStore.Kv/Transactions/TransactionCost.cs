@@ -22,6 +22,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>A deferred read takes at most this much more in a result than in the command.</summary>
     private const int DeferredBytes = 64;
 
+    private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
+
     /// <summary>Before rules version 3, the result holds all items, so their size must be known in advance.</summary>
     private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
 
@@ -34,12 +36,14 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>The lease of each key that gets another one.</summary>
     private readonly List<long> _leased = [];
 
-    /// <summary>Keys of ranges to compare, to delete and to return. Operations on one key are few, because a transaction has few operations.</summary>
+    /// <summary>Keys of ranges to compare, to delete and to return. Operations on one key do not count.</summary>
     private long _rangeKeys;
     private long _resultBytes;
     private long _putBytes;
     private long _growthBytes;
     private int _moreLeases;
+    private int _operations;
+    private bool _needsOldVersions;
 
     /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
     internal KvStatus Status { get; private set; }
@@ -54,7 +58,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <param name="chosen">A new branch of the plan.</param>
     internal IEnumerable Check(TransactionPlan plan, ChosenBranch chosen)
     {
-        if (CountsKeys && (_rangeKeys = CountCompared(plan)) > limits.RangeKeysMax)
+        if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.RangeKeysMax || plan.Total > Math.Max(KvTransaction.MaxPlainTotal, limits.RangeKeysMax)))
         {
             Status = KvStatus.RangeTooLarge;
             yield break;
@@ -65,13 +69,45 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             yield return pause;
         }
 
-        Status = Add(chosen) is not KvStatus.Done and var refusal ? refusal : CheckWrites();
+        Status = Add(chosen) is not KvStatus.Done and var refusal ? refusal
+            : _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder)) ? KvStatus.KeyNotFound : CheckWrites();
     }
 
     private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
 
     private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
+
+    /// <summary>True if a put keeps the key's value or lease, or names the lease that ends with the key's version.</summary>
+    private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == PutLeaseKind.Kept
+        || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsOfOneKey: true });
+
+    /// <summary>True if an operation changes a key whose old version a later put needs. Puts are checked against the state before the transaction.</summary>
+    /// <param name="needed">The keys of such puts after this branch. It gets those of the branch.</param>
+    private bool ChangesNeededKey(ChosenBranch branch, SortedSet<byte[]> needed)
+    {
+        foreach ((ReadOnlyMemory<byte> command, ChosenBranch? nested) in Enumerable.Reverse(branch.Operations))
+        {
+            bool isPut = CommandLayout.TryRead(command.Span, out PutCommand put);
+            if (nested is not null ? ChangesNeededKey(nested, needed)
+                : isPut ? needed.Contains(put.Key.ToArray())
+                : CommandLayout.TryRead(command.Span, out DeleteCommand delete) ? needed.Contains(delete.Key.ToArray())
+                : CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range))
+            {
+                return true;
+            }
+
+            if (isPut && NeedsOldVersion(put))
+            {
+                needed.Add(put.Key.ToArray());
+            }
+        }
+
+        return false;
+
+        bool Overlaps(KeyRange range) => needed.Max is { } last && range.Start.Span.SequenceCompareTo(last) <= 0
+            && range.Contains(needed.GetViewBetween(range.Start.ToArray(), last).Min);
+    }
 
     private KvStatus CheckWrites()
     {
@@ -91,6 +127,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _resultBytes += branch.SeenBytes;
         foreach ((ReadOnlyMemory<byte> command, ChosenBranch? nested) in branch.Operations)
         {
+            _resultBytes += ++_operations > KvTransaction.MaxPlainTotal ? KvResult.HeaderBytes : 0;
             KvStatus status = nested is not null ? Add(nested) : Add(command.Span);
             if (status != KvStatus.Done)
             {
@@ -129,6 +166,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private KvStatus AddPut(in PutCommand put, KvState changed)
     {
         VersionedKey was = store.Find(put.Key);
+        _needsOldVersions |= NeedsOldVersion(put);
         _putBytes += put.StoredBytes(was);
         _growthBytes += put.GrowthBytes(was);
         _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;

@@ -25,17 +25,28 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         && Operations.All(operation => operation.Nested?.IsAllowed(rights, state)
             ?? CommandList.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, rights, state));
 
+    /// <summary>The number of comparisons and operations in all branches.</summary>
+    internal int Total => Compares.Length + Operations.Sum(operation => 1 + (operation.Nested?.Total ?? 0));
+
+    /// <summary>True if a build from before rules version 4 could not read it, or its result.</summary>
+    internal bool NeedsV4 => CheckPlain() is not null || HasLongBounds;
+
     private IEnumerable<PlannedOperation> Operations => Success.Concat(Failure);
 
-    /// <summary>Decodes a whole transaction and checks its rules.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
-    internal static string? Read(ReadOnlyMemory<byte> command, out TransactionPlan plan)
-    {
-        int left = KvTransaction.TotalMax;
-        return Read(command, KvTransaction.OperationsMax, ref left, out plan) ?? ChangedKeys.Check(plan);
-    }
+    private bool HasLongBounds => Operations.Any(operation => operation.Nested?.HasLongBounds
+        ?? (CommandLayout.TryRead(operation.Command.Span, out ReadRangeCommand read)
+            ? Math.Max(read.Query.Range.Start.Length, (read.Query.Range.End?.Length ?? 0) - 1) > KvCommand.KeyBytesMaxBeforeV4
+            : KvCommand.RulesFor(operation.Command.Span) == RulesVersion.V4));
 
-    private static string? Read(ReadOnlyMemory<byte> command, int depthBudget, ref int left, out TransactionPlan plan)
+    /// <inheritdoc cref="KvTransaction.Check"/>
+    internal string? CheckPlain() => Total > KvTransaction.MaxPlainTotal
+        ? FormattableString.Invariant($"a transaction may have {KvTransaction.MaxPlainTotal} comparisons and operations in all") : ChangedKeys.Check(this);
+
+    /// <summary>Decodes a whole transaction.</summary>
+    /// <returns>What is wrong with it, or null.</returns>
+    internal static string? Read(ReadOnlyMemory<byte> command, out TransactionPlan plan) => Read(command, KvTransaction.OperationsMax, out plan);
+
+    private static string? Read(ReadOnlyMemory<byte> command, int depthBudget, out TransactionPlan plan)
     {
         plan = null!;
         if (command.Length < KvTransaction.HeaderBytes || command.Span[1] != CommandLayout.Format || command.Span[2] != 0 || command.Span[3] != 0)
@@ -47,16 +58,12 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         uint success = BinaryPrimitives.ReadUInt32LittleEndian(command.Span[8..]);
         uint failure = BinaryPrimitives.ReadUInt32LittleEndian(command.Span[12..]);
         long longest = Math.Max(compares, Math.Max(success, failure));
-        long total = (long)compares + success + failure;
-        if (longest > depthBudget || total > left)
+        if (longest > depthBudget)
         {
-            return string.Create(
-                CultureInfo.InvariantCulture,
-                $"a transaction may have {KvTransaction.OperationsMax} comparisons and {KvTransaction.OperationsMax} operations in each branch, "
-                + $"nested ones included, and {KvTransaction.TotalMax} in all");
+            return string.Create(CultureInfo.InvariantCulture,
+                $"a transaction may have {KvTransaction.OperationsMax} comparisons, and as many operations in each branch, nested ones included");
         }
 
-        left -= (int)total;
         ReadOnlyMemory<byte> rest = command[KvTransaction.HeaderBytes..];
         plan = new TransactionPlan(new KvCompare[compares], new PlannedOperation[success], new PlannedOperation[failure]);
         for (int i = 0; i < plan.Compares.Length; i++)
@@ -68,11 +75,11 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         }
 
         int budget = depthBudget - (int)longest;
-        return ReadBranch(ref rest, plan.Success, budget, ref left) ?? ReadBranch(ref rest, plan.Failure, budget, ref left)
+        return ReadBranch(ref rest, plan.Success, budget) ?? ReadBranch(ref rest, plan.Failure, budget)
             ?? (rest.IsEmpty ? null : FormattableString.Invariant($"{rest.Length} bytes follow a transaction"));
     }
 
-    private static string? ReadBranch(ref ReadOnlyMemory<byte> source, PlannedOperation[] operations, int depthBudget, ref int left)
+    private static string? ReadBranch(ref ReadOnlyMemory<byte> source, PlannedOperation[] operations, int depthBudget)
     {
         for (int i = 0; i < operations.Length; i++)
         {
@@ -86,7 +93,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
             source = source[(sizeof(int) + (int)length)..];
             TransactionPlan? nested = null;
             string? error = length > 0 && command.Span[0] == KvTransaction.Kind
-                ? Read(command, depthBudget, ref left, out nested)
+                ? Read(command, depthBudget, out nested)
                 : CheckSingle(command.Span);
             if (error is not null)
             {

@@ -71,6 +71,9 @@ public sealed class FormationProtocol
     /// <summary>The founders other than this node, sorted by name.</summary>
     public IEnumerable<Member> Others => _others.Select(other => other.Member);
 
+    /// <summary>True if one of them belongs to a formed cluster.</summary>
+    public bool HasMetFormed => _others.Any(other => other.Believed is { IsFormed: true });
+
     /// <summary>The status to send to a founder now.</summary>
     public FormationStatus StatusFor(string peer) => MakeStatus(peer, Find(peer)?.Challenge ?? 0, Find(peer)?.Echo ?? 0);
 
@@ -214,7 +217,7 @@ public sealed class FormationProtocol
                 return $"the data directory of this node {mine}, but the formed cluster {status.Cluster} already has a member named {_name}"
                     + $" (says {other.Member.Name}). A node must not come back without its data, because it may have voted. If its disk is just"
                     + " not mounted, mount it and start the node again; never restore an older copy. If the data is lost,"
-                    + $" replace {_name} there (kvctl member replace), or remove it, and start this node with --join.";
+                    + $" replace {_name} there (kvctl member replace), and start this node again.";
             }
         }
 

@@ -56,4 +56,10 @@ public sealed record NodeSighting
 
     /// <summary>True if it keeps <see cref="Founders"/> until the others disagree.</summary>
     public bool IsFirm { get; init; }
+
+    /// <summary>IP addresses of its machine in the family on which it does not listen. DNS may list them, but nobody answers there.</summary>
+    public IReadOnlyList<string> UnservedAddresses { get; init; } = [];
+
+    /// <summary>True if its cluster has a learner for the node that asks: an operator has added that node, or a replacement for it.</summary>
+    public bool ExpectsAsker { get; init; }
 }

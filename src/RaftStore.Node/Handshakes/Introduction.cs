@@ -23,6 +23,8 @@ public static class Introduction
             Expect = (uint)self.Expect,
             Founders = ListedFounder.Of(self.Founders),
             Firm = self.IsFirm,
+            UnservedAddresses = [.. self.UnservedAddresses],
+            ExpectsAsker = self.ExpectsAsker,
         };
     }
 
@@ -61,6 +63,8 @@ public static class Introduction
             Expect = (int)welcome.Expect,
             Founders = welcome.Founders.Length == 0 ? null : FoundingList.Create(welcome.Founders.Select(founder => (founder.Name, founder.PeerAddress))),
             IsFirm = welcome.Firm,
+            UnservedAddresses = welcome.UnservedAddresses,
+            ExpectsAsker = welcome.ExpectsAsker,
         };
     }
 

@@ -68,6 +68,14 @@ public sealed record PeerWelcome
     /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the asker is on it.</summary>
     [ProtoMember(15)]
     public byte[]? Members { get; init; }
+
+    /// <inheritdoc cref="Formation.NodeSighting.UnservedAddresses"/>
+    [ProtoMember(16)]
+    public ImmutableArray<string> UnservedAddresses { get; init; } = [];
+
+    /// <inheritdoc cref="Formation.NodeSighting.ExpectsAsker"/>
+    [ProtoMember(17)]
+    public bool ExpectsAsker { get; init; }
 }
 
 /// <summary>One founder of a list.</summary>

@@ -61,7 +61,7 @@ internal sealed class ReadPath(PumpContext context, LeaderAbsence absence, Appli
             return;
         }
 
-        if (absence.IsLong)
+        if (absence.IsLong && !read.WaitsForLeader)
         {
             Finish(read, RefusalReason.NoLeader);
             return;
@@ -73,9 +73,10 @@ internal sealed class ReadPath(PumpContext context, LeaderAbsence absence, Appli
 
     public override void Tick()
     {
-        if (absence.IsLong)
+        foreach (ReadWaiter read in absence.GivingUp(_gathering))
         {
-            FinishAll(_gathering, RefusalReason.NoLeader);
+            _gathering.Remove(read);
+            Finish(read, RefusalReason.NoLeader);
         }
 
         // A node that stops waits for its open requests, and the revision that these want may never come.

@@ -65,7 +65,7 @@ internal sealed class WritePath : PumpPart
             return;
         }
 
-        if (_absence.IsLong)
+        if (_absence.IsLong && !write.WaitsForLeader)
         {
             Finish(write, WriteCertainty.NotApplied, _context.Core.Leader.IsNone ? RefusalReason.NoLeader : RefusalReason.TimedOut);
             return;
@@ -135,7 +135,7 @@ internal sealed class WritePath : PumpPart
     public override void Tick()
     {
         _forwarder.Tick();
-        while (_absence.IsLong && _waiting.First is WriteWaiter write)
+        foreach (WriteWaiter write in _absence.GivingUp(_waiting))
         {
             Refuse(write, RefusalReason.NoLeader);
         }

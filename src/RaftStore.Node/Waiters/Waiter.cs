@@ -10,6 +10,9 @@ internal abstract class Waiter
     /// <summary>The thread on which its caller continues.</summary>
     public ResumeOn ResumeOn { get; set; }
 
+    /// <summary>True if it waits until its deadline even when no leader is in sight.</summary>
+    public bool WaitsForLeader { get; set; }
+
     /// <summary>Its slot in the wheel; -1 if it is in none.</summary>
     public int WheelSlot { get; set; } = -1;
 

@@ -70,6 +70,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
         ForwardedTo = NodeId.None;
         ForwardedMs = 0;
         Outcome = default;
+        WaitsForLeader = false;
         pool.Return(this);
     }
 }

@@ -9,6 +9,8 @@ namespace RaftStore.Server.Etcd;
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
 internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwords passwords)
 {
+    private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+
     /// <summary>Tells whether rights are checked.</summary>
     public Task<AuthStatusResponse> StatusAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new AuthStatusResponse
     {
@@ -44,15 +46,16 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
     public async Task<HeaderResponse> AddUserAsync(EtcdCall call, AuthNameRequest request)
     {
         string name = CheckName(request.Name, "user name is empty");
-        string hash = request.Options?.NoPassword == true ? "" : await HashAsync(request.Password);
+        string hash = request.Options?.NoPassword == true ? "" : await HashAsync(request.Password, request.HashedPassword);
         return await ChangeAsync(call, rules => rules.FindUser(name) is null
             ? AuthService.ChangeUser(rules, name, hash, roles: []).Change! : throw EtcdErrors.Precondition("user name already exists"));
     }
 
-    /// <summary>Changes a user's password.</summary>
-    public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, AuthNameRequest request)
+    /// <summary>Changes a user's password. As in etcd, one who was added without a password gets none.</summary>
+    public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, UserChangePasswordRequest request)
     {
-        Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", request.Password ?? "", roles: null, KvConditionKind.Exists);
+        Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", roles: null, KvConditionKind.Exists,
+            async user => (user is { Secret.Length: > 0 } ? await HashAsync(request.Password, request.HashedPassword) : null, null));
         return refused is null ? new HeaderResponse { Header = host.Header() } : throw EtcdErrors.Of(refused);
     }
 
@@ -115,7 +118,7 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
             throw EtcdErrors.Of(refused);
         }
 
-        return new AuthRoleGetResponse { Header = host.Header(), Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage)] };
+        return new AuthRoleGetResponse { Header = host.Header(), Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage).Order(ByKey)] };
     }
 
     /// <summary>Lists the roles.</summary>
@@ -133,8 +136,9 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
     /// <summary>Gives a role a right, or changes it.</summary>
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
     {
-        Permission asked = request.Perm ?? throw EtcdErrors.EmptyKey();
-        KeyRange keys = EtcdMessages.ToRange(asked.Key, asked.RangeEnd);
+        Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");
+        KeyRange keys = !asked.Key.IsEmpty && EtcdMessages.ToRange(asked.Key, asked.RangeEnd) is { IsEmpty: false } range
+            ? range : throw EtcdErrors.InvalidAuthManagement();
         KeyPermission granted = new(keys, asked.PermType switch
         {
             PermissionType.Read => KeyAccess.Read,
@@ -154,8 +158,8 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
     public Task<HeaderResponse> RevokePermissionAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
     {
         AuthRole role = FindRole(rules, request.Role);
-        KeyRange keys = EtcdMessages.ToRange(request.Key, request.RangeEnd);
-        KeyPermission[] rest = [.. role.Permissions.Where(permission => !permission.Keys.IsSameAs(keys))];
+        KeyPermission[] rest = [.. role.Permissions.Where(permission => ToMessage(permission) is var granted
+            && !(granted.Key.Span.SequenceEqual(request.Key.Span) && granted.RangeEnd.Span.SequenceEqual(request.RangeEnd.Span)))];
         return rest.Length < role.Permissions.Count
             ? Change(rules) with { Puts = [role with { Permissions = rest }] } : throw EtcdErrors.Precondition("permission is not granted to the role");
     });
@@ -163,7 +167,7 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
     private static AuthChange Change(AuthView rules) => new(rules.Revision, rules.IsEnabled);
 
     private static string CheckName(string? name, string empty) => string.IsNullOrEmpty(name) ? throw EtcdErrors.Invalid(empty)
-        : Http.Auth.AuthJson.CheckName(name) is { } malformed ? throw EtcdErrors.Of(malformed) : name;
+        : AuthRecord.IsName(name) ? name : throw EtcdErrors.Invalid($"a name has at most {AuthRecord.NameLengthMax} characters");
 
     private static AuthAccount FindUser(AuthView rules, string? name) =>
         rules.FindUser(name ?? "") ?? throw EtcdErrors.Precondition("user name not found");
@@ -182,9 +186,11 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
         };
     }
 
-    private async Task<string> HashAsync(string? password)
+    /// <param name="hashed">If it is given, it counts instead of the password.</param>
+    private async Task<string> HashAsync(string? password, string? hashed)
     {
-        (string? hash, Problem? unusable) = await passwords.HashAsync(password ?? "");
+        (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? Security.Passwords.ReadBcrypt(hashed)
+            : password is { Length: > 0 } ? await passwords.HashAsync(password) : (AuthAccount.LockedSecret, null);
         return hash ?? throw EtcdErrors.Of(unusable!);
     }
 

@@ -61,6 +61,10 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
             {
                 throw EtcdErrors.Of(denied);
             }
+            catch (RevisionCompactedException)
+            {
+                throw EtcdErrors.Compacted();
+            }
 
             return;
         }

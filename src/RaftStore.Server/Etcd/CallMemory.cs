@@ -17,8 +17,8 @@ internal sealed class CallMemory(MemoryBudget budget)
     /// <summary>gRPC's clients take less than 2 GiB in one message.</summary>
     private const long MaxResponseBytes = int.MaxValue - (32 << 20);
 
-    /// <summary>A response in base64 is a third longer, and is in a buffer with spare capacity.</summary>
-    private const int JsonCopies = 4;
+    /// <summary>In base64, with its names, an item takes up to this many times as much as in protobuf.</summary>
+    private const int JsonFactor = 2;
 
     private static readonly TimeSpan PublicPatience = TimeSpan.FromSeconds(10);
 
@@ -26,6 +26,9 @@ internal sealed class CallMemory(MemoryBudget budget)
 
     /// <summary>Checks the length of a request that anybody may send.</summary>
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
+
+    /// <summary>The memory for sending items in chunks, in bytes.</summary>
+    public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
 
     /// <summary>Counts a request while it arrives.</summary>
     /// <param name="isPublic">True if anybody may send it. Then it must be short and arrive soon, so that strangers take nothing of the shared memory.</param>
@@ -44,7 +47,7 @@ internal sealed class CallMemory(MemoryBudget budget)
 
     /// <summary>Holds the memory for a response until the request ends.</summary>
     /// <param name="response">The response, which is not encoded yet.</param>
-    /// <param name="isJson">True to read its <see cref="DeferredItems"/> into memory.</param>
+    /// <param name="isJson">True if it is sent as JSON.</param>
     /// <returns>True if it is long.</returns>
     /// <exception cref="Grpc.Core.RpcException">There is no memory for it now.</exception>
     public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
@@ -56,17 +59,15 @@ internal sealed class CallMemory(MemoryBudget budget)
             return false;
         }
 
-        long bytes = isJson ? JsonCopies * (heldBytes + deferred.Sum(items => items.FilledBytes))
-            : (3 * heldBytes) + deferred.Select(items => Math.Min(2 * items.EncodedBytes, (2L * items.LongestBytes) + (4 * ResponseMemory.ChunkBytes)))
-                .Append(0).Max();
-        Problem? refused = (isJson ? bytes : deferred.Sum(items => items.EncodedBytes)) > MaxResponseBytes ? new Problem(ProblemType.RangeTooLarge, "")
+        long bytes = (3 * heldBytes) + deferred.Select(items => Math.Min(2 * items.EncodedBytes, BytesForChunks(items.LongestBytes))).Append(0).Max();
+        bytes *= isJson ? JsonFactor : 1;
+        Problem? refused = !isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes ? new Problem(ProblemType.RangeTooLarge, "")
             : heldBytes > ResponseMemory.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
         if (refused is not null)
         {
             throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);
         }
 
-        Array.ForEach(isJson ? deferred : [], items => items.Fill());
         return true;
     }
 

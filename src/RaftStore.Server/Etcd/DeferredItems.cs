@@ -7,13 +7,10 @@ using RaftStore.Server.Limits;
 
 namespace RaftStore.Server.Etcd;
 
-/// <summary>Stands in a response for items that are still in the store. <see cref="LongResponse"/> encodes them from there while the client reads. To the
-/// serializers it is an empty list.</summary>
+/// <summary>Stands in a response for items that are still in the store. They are encoded from there while the client reads. To the serializers
+/// it is an empty list.</summary>
 internal sealed class DeferredItems : List<KeyValue>
 {
-    /// <summary>The objects of one item after <see cref="Fill"/>, in bytes.</summary>
-    private const int ObjectBytes = 128;
-
     private readonly RangeCursor _cursor;
     private int _items;
 
@@ -24,9 +21,6 @@ internal sealed class DeferredItems : List<KeyValue>
 
     /// <summary>The encoded length of the longest, in bytes.</summary>
     public int LongestBytes { get; private set; }
-
-    /// <summary>What they would take in memory after <see cref="Fill"/>, in bytes.</summary>
-    public long FilledBytes => EncodedBytes + ((long)_items * ObjectBytes);
 
     /// <summary>Reads a range for a response: at once if it is short, otherwise only its length. Then the reader must outlast the request.</summary>
     /// <returns>The items, and whether the query's limit left out some.</returns>
@@ -74,8 +68,8 @@ internal sealed class DeferredItems : List<KeyValue>
         return target[length..];
     }
 
-    /// <summary>Copies the items into this list, for JSON.</summary>
-    public void Fill() => AddRange(Read());
+    /// <summary>Copies the items while they are enumerated.</summary>
+    public IEnumerable<KeyValue> Items() => _cursor.Items().Select(item => item.ToMessage());
 
     /// <summary>Encodes the next items, about <see cref="ResponseMemory.ChunkBytes"/>, as a repeated field.</summary>
     /// <returns>True after the last one.</returns>
@@ -129,5 +123,5 @@ internal sealed class DeferredItems : List<KeyValue>
         return true;
     }
 
-    private List<KeyValue> Read() => _items == 0 ? [] : [.. _cursor.Items().Select(item => item.ToMessage())];
+    private List<KeyValue> Read() => _items == 0 ? [] : [.. Items()];
 }

@@ -26,18 +26,17 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
             return;
         }
 
+        MaintenanceCalls maintenance = new(host, store, membership, settings);
         _methods =
         [
             .. Data(host, store, _guard, settings), .. Leases(host, store, settings), .. Members(host, store, membership, settings),
-            .. Maintenance(new MaintenanceCalls(host, store, membership), new SnapshotCall(host, backups)),
-            .. Auth(new AuthCalls(host, auth, passwords)),
+            .. Maintenance(maintenance, new SnapshotCall(host, backups, maintenance.ClusterVersion)), .. Auth(new AuthCalls(host, auth, passwords)),
         ];
         JsonGateway gateway = new(store, bodies, _guard);
         Routes =
         [
             .. _methods.SelectMany(method => method.ToRoutes(gateway)),
-            new ApiRoute("etcd", "/version", "GET", Needs.Nothing, Right.None, VersionAsync) { IsUnlimited = true },
-            new ApiRoute("etcd", "/health", "GET", Needs.Nothing, Right.None, (context, _) => HealthAsync(context, host)) { IsUnlimited = true },
+            new ApiRoute("etcd", "/version", "GET", Needs.Nothing, Right.None, maintenance.VersionAsync) { IsProbe = true },
         ];
     }
 
@@ -45,7 +44,8 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
     public IReadOnlyList<ApiRoute> Routes { get; }
 
     /// <summary>Called when a gRPC call begins to arrive.</summary>
-    public void Begin(HttpContext context, ApiRoute route) => _guard.Memory.Watch(context, isPublic: route.Right == Right.None);
+    public void Begin(HttpContext context, in ApiRequest request)
+        => _guard.Memory.Watch(context, isPublic: request.Route.Right == Right.None || request.Caller.Refusal is not null);
 
     /// <summary>From now on streams end: the process is about to.</summary>
     public void BeginStopping() => _guard.BeginStopping();
@@ -71,11 +71,12 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         return
         [
             new UnaryMethod<RangeRequest, RangeResponse>(EtcdMethods.Range, Right.Keys, keys.RangeAsync, "/kv/range"),
+            new StreamMethod<RangeRequest, RangeStreamResponse>(EtcdMethods.RangeStream, Right.Keys, keys.RangeStreamAsync) { IsLongRunning = false },
             new UnaryMethod<PutRequest, PutResponse>(EtcdMethods.Put, Right.Keys, keys.PutAsync, "/kv/put"),
             new UnaryMethod<DeleteRangeRequest, DeleteRangeResponse>(EtcdMethods.DeleteRange, Right.Keys, keys.DeleteRangeAsync, "/kv/deleterange"),
             new UnaryMethod<TxnRequest, TxnResponse>(EtcdMethods.Txn, Right.Keys, transactions.TxnAsync, "/kv/txn"),
             new UnaryMethod<CompactionRequest, CompactionResponse>(EtcdMethods.Compact, Right.Settings, keys.CompactAsync, "/kv/compaction"),
-            new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, Right.Keys, watches.WatchAsync, "/watch"),
+            new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, Right.Keys, watches.WatchAsync, "/watch") { AdmitsStrangers = true },
             new UnaryMethod<LockRequest, LockResponse>(EtcdMethods.Lock, Right.Keys, queues.LockAsync, "/lock/lock") { IsLongRunning = true },
             new UnaryMethod<UnlockRequest, HeaderResponse>(EtcdMethods.Unlock, Right.Keys, queues.UnlockAsync, "/lock/unlock"),
             new UnaryMethod<CampaignRequest, CampaignResponse>(EtcdMethods.Campaign, Right.Keys, queues.CampaignAsync, "/election/campaign")
@@ -127,11 +128,12 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
             new UnaryMethod<AlarmRequest, AlarmResponse>(
                 EtcdMethods.Alarm, Right.Known, maintenance.AlarmAsync, "/maintenance/alarm") { Needs = Needs.Cluster },
             new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.Defragment, Right.Settings, maintenance.DefragmentAsync, "/maintenance/defragment"),
-            new UnaryMethod<EmptyRequest, HashResponse>(EtcdMethods.Hash, Right.Snapshot, maintenance.HashAsync),
-            new UnaryMethod<HashKvRequest, HashResponse>(EtcdMethods.HashKv, Right.Snapshot, maintenance.HashKvAsync, "/maintenance/hash"),
+            new UnaryMethod<EmptyRequest, HashResponse>(EtcdMethods.Hash, Right.Snapshot, maintenance.HashAsync, "/maintenance/hash"),
+            new UnaryMethod<HashKvRequest, HashResponse>(EtcdMethods.HashKv, Right.Snapshot, maintenance.HashKvAsync, "/maintenance/hashkv"),
             new StreamMethod<EmptyRequest, SnapshotResponse>(EtcdMethods.Snapshot, Right.Snapshot, snapshots.SnapshotAsync, "/maintenance/snapshot"),
             new UnaryMethod<MoveLeaderRequest, HeaderResponse>(
                 EtcdMethods.MoveLeader, Right.Members, maintenance.MoveLeaderAsync, "/maintenance/transfer-leadership"),
+            new UnaryMethod<DowngradeRequest, HeaderResponse>(EtcdMethods.Downgrade, Right.Settings, MaintenanceCalls.DowngradeAsync, "/maintenance/downgrade"),
             new UnaryMethod<HealthCheckRequest, HealthCheckResponse>(
                 EtcdMethods.HealthCheck, Right.None, maintenance.CheckHealthAsync) { Needs = Needs.Nothing },
         ];
@@ -147,7 +149,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         new UnaryMethod<AuthNameRequest, AuthRolesResponse>(EtcdMethods.UserGet, Right.Known, auth.GetUserAsync, "/auth/user/get"),
         new UnaryMethod<EmptyRequest, AuthUsersResponse>(EtcdMethods.UserList, Right.Auth, auth.ListUsersAsync, "/auth/user/list"),
         new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserDelete, Right.Auth, auth.DeleteUserAsync, "/auth/user/delete"),
-        new UnaryMethod<AuthNameRequest, HeaderResponse>(
+        new UnaryMethod<UserChangePasswordRequest, HeaderResponse>(
             EtcdMethods.UserChangePassword, Right.Auth | Right.OrSelf, auth.ChangePasswordAsync, "/auth/user/changepw"),
         new UnaryMethod<UserGrantRoleRequest, HeaderResponse>(EtcdMethods.UserGrantRole, Right.Auth, auth.GrantRoleAsync, "/auth/user/grant"),
         new UnaryMethod<UserRevokeRoleRequest, HeaderResponse>(EtcdMethods.UserRevokeRole, Right.Auth, auth.RevokeRoleAsync, "/auth/user/revoke"),
@@ -158,23 +160,4 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         new UnaryMethod<RoleGrantPermissionRequest, HeaderResponse>(EtcdMethods.RoleGrantPermission, Right.Auth, auth.GrantPermissionAsync, "/auth/role/grant"),
         new UnaryMethod<AuthRoleRequest, HeaderResponse>(EtcdMethods.RoleRevokePermission, Right.Auth, auth.RevokePermissionAsync, "/auth/role/revoke"),
     ];
-
-    private static ValueTask<Problem?> VersionAsync(HttpContext context, ApiRequest request)
-    {
-        WholeBody.WriteJson(context.Response, json =>
-        {
-            json.WriteString("etcdserver"u8, MaintenanceCalls.EtcdVersion);
-            json.WriteString("etcdcluster"u8, MaintenanceCalls.EtcdVersion);
-        });
-        return ValueTask.FromResult<Problem?>(null);
-    }
-
-    private static ValueTask<Problem?> HealthAsync(HttpContext context, NodeHost host)
-    {
-        // A store that is only nearly full is healthy: otherwise a load balancer would take out all nodes because of a warning.
-        bool isHealthy = host.Replica is { View.Limits.IsReadOnly: false, Status.Leader.IsNone: false };
-        context.Response.StatusCode = isHealthy ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-        WholeBody.WriteJson(context.Response, json => json.WriteString("health"u8, isHealthy ? "true"u8 : "false"u8));
-        return ValueTask.FromResult<Problem?>(null);
-    }
 }

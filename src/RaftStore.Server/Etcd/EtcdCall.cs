@@ -8,7 +8,7 @@ namespace RaftStore.Server.Etcd;
 internal readonly record struct EtcdCall(ServiceCall Service, CancellationToken Cancelled)
 {
     /// <summary>The call to the service.</summary>
-    public ServiceCall Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true } };
+    public ServiceCall Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
 
     /// <summary>The request that the response goes to, which may then have <see cref="DeferredItems"/>. Null for a call that the server makes itself.</summary>
     public HttpContext? Http { get; init; }

@@ -9,6 +9,10 @@ internal static class EtcdErrors
 {
     public static RpcException EmptyKey() => Invalid("key is not provided");
 
+    public static RpcException KeyNotFound() => Invalid("key not found");
+
+    public static RpcException Compacted() => Of(StatusCode.OutOfRange, "mvcc: required revision has been compacted");
+
     public static RpcException ValueProvided() => Invalid("value is provided");
 
     public static RpcException LeaseProvided() => Invalid("lease is provided");
@@ -54,6 +58,9 @@ internal static class EtcdErrors
 
     public static RpcException Invalid(string message) => Of(StatusCode.InvalidArgument, message);
 
+    /// <summary>An error that etcd passes on without a code of its own, as it does for locks and elections.</summary>
+    public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
+
     /// <summary>The error for somebody who may not read a key.</summary>
     public static RpcException Of(AccessDeniedException denied) => Of(denied.IsKnown ? Permissions.Refuse(isKnown: true) : Permissions.LoginEnded());
 
@@ -63,15 +70,16 @@ internal static class EtcdErrors
         ProblemType type = problem.Type;
         (StatusCode code, string message) = type switch
         {
-            _ when type == ProblemType.NoLeader => (StatusCode.Unavailable, "no leader"),
-            _ when type == ProblemType.Timeout || type == ProblemType.NotProposed => (StatusCode.Unavailable, "request timed out"),
+            _ when problem == Outcomes.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
+            _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
+                => (StatusCode.Unavailable, "request timed out"),
             _ when type == ProblemType.Overloaded || type == ProblemType.RateLimited => (StatusCode.ResourceExhausted, "too many requests"),
             _ when type == ProblemType.LeaseLimit => (StatusCode.ResourceExhausted, problem.Detail),
             _ when type == ProblemType.QuotaReached || type == ProblemType.DiskFull => (StatusCode.ResourceExhausted, "mvcc: database space exceeded"),
             _ when type == ProblemType.Compacted => (StatusCode.OutOfRange, "mvcc: required revision has been compacted"),
             _ when type == ProblemType.FutureRevision => (StatusCode.OutOfRange, "mvcc: required revision is a future revision"),
-            _ when type == ProblemType.ValueTooLarge || type == ProblemType.RangeTooLarge => (StatusCode.InvalidArgument, "request is too large"),
-            _ when type == ProblemType.InvalidKey => (StatusCode.InvalidArgument, "key is not provided"),
+            _ when type == ProblemType.ValueTooLarge => (StatusCode.InvalidArgument, "request is too large"),
+            _ when type == ProblemType.InvalidKey || type == ProblemType.RangeTooLarge => (StatusCode.InvalidArgument, problem.Detail),
             _ when type == ProblemType.KeyNotFound => (StatusCode.InvalidArgument, "key not found"),
             _ when type == ProblemType.LeaseNotFound => (StatusCode.NotFound, "requested lease not found"),
             _ when type == ProblemType.LeaseExists => (StatusCode.FailedPrecondition, "lease already exists"),
@@ -96,9 +104,6 @@ internal static class EtcdErrors
     {
         StatusCode.OK => StatusCodes.Status200OK,
         StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => StatusCodes.Status400BadRequest,
-
-        // etcd's locks and elections refuse with this code, and its gateway says 500. But the server has not failed.
-        StatusCode.Unknown => StatusCodes.Status400BadRequest,
         StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
         StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
         StatusCode.NotFound => StatusCodes.Status404NotFound,

@@ -20,18 +20,32 @@ internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
     /// <summary>True if a call may wait for other calls.</summary>
     public bool IsLongRunning { get; init; } = method.Type != MethodType.Unary;
 
+    /// <inheritdoc cref="ApiRoute.AdmitsStrangers"/>
+    public bool AdmitsStrangers { get; init; }
+
     /// <summary>Makes its routes. gRPC itself answers what arrives on the first.</summary>
     public IEnumerable<ApiRoute> ToRoutes(JsonGateway gateway)
     {
-        yield return new ApiRoute("grpc", method.FullName, "POST", Needs, right, Handle: null) { IsShort = true, IsLongRunning = IsLongRunning };
-        foreach (string path in from version in Versions from path in json select version + path)
+        ApiRoute grpc = new("grpc", method.FullName, "POST", Needs, right, Handle: null)
         {
-            yield return new ApiRoute("etcd", path, "POST", Needs, right, (context, request) => HandleAsync(gateway, context, request))
-            {
-                BodyLimit = right == Right.None ? CallMemory.CheckPublicAsync : gateway.BodyLimit,
-                IsLongRunning = IsLongRunning,
-            };
-        }
+            IsShort = true,
+            IsEtcd = true,
+            IsLongRunning = IsLongRunning,
+            AdmitsStrangers = AdmitsStrangers,
+        };
+        return
+        [
+            grpc,
+            .. from version in Versions
+               from path in json
+               select new ApiRoute("etcd", version + path, "POST", Needs, right, (context, request) => HandleAsync(gateway, context, request))
+               {
+                   BodyLimit = right == Right.None ? CallMemory.CheckPublicAsync : gateway.BodyLimit,
+                   IsEtcd = true,
+                   IsLongRunning = IsLongRunning,
+                   AdmitsStrangers = AdmitsStrangers,
+               },
+        ];
     }
 
     /// <summary>Registers its handler with gRPC.</summary>
@@ -49,7 +63,7 @@ internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
 internal sealed class UnaryMethod<TRequest, TResponse>(
     Method<TRequest, TResponse> method, Right right, Func<EtcdCall, TRequest, Task<TResponse>> answer, params string[] json)
     : EtcdMethod(method, right, json)
-    where TRequest : class
+    where TRequest : class, new()
     where TResponse : class, new()
 {
     /// <summary>A short response goes out together with the end of its call.</summary>
@@ -90,7 +104,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(
     Method<TRequest, TResponse> method, Right right, Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> answer,
     params string[] json)
     : EtcdMethod(method, right, json)
-    where TRequest : class
+    where TRequest : class, new()
     where TResponse : class
 {
     /// <summary>Makes a method with one request.</summary>

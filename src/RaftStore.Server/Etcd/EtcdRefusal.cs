@@ -1,7 +1,9 @@
+using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.WebUtilities;
 using RaftStore.Server.Http;
 using RaftStore.Server.Service;
 
@@ -55,7 +57,27 @@ internal static class EtcdRefusal
     }
 
     /// <summary>Writes an error of the JSON API.</summary>
-    public static void WriteJson(HttpResponse response, Status status)
+    public static void WriteJson(HttpResponse response, Status status) => WriteJson(response, status, json =>
+    {
+        json.WriteString("error"u8, status.Detail);
+        json.WriteString("message"u8, status.Detail);
+        json.WriteNumber("code"u8, (int)status.StatusCode);
+    });
+
+    /// <summary>Writes the last line of a stream that fails. It has the fields of etcd's own builds, and <c>code</c> as in Debian's.</summary>
+    public static void WriteStreamEnd(HttpResponse response, Status status) => WriteJson(response, status, json =>
+    {
+        int httpStatus = EtcdErrors.HttpStatus(status.StatusCode);
+        json.WriteStartObject("error"u8);
+        json.WriteNumber("grpc_code"u8, (int)status.StatusCode);
+        json.WriteNumber("http_code"u8, httpStatus);
+        json.WriteString("message"u8, status.Detail);
+        json.WriteString("http_status"u8, ReasonPhrases.GetReasonPhrase(httpStatus));
+        json.WriteNumber("code"u8, (int)status.StatusCode);
+        json.WriteEndObject();
+    });
+
+    private static void WriteJson(HttpResponse response, Status status, Action<Utf8JsonWriter> writeFields)
     {
         response.HttpContext.Items[JsonError] = status;
         if (!response.HasStarted)
@@ -64,12 +86,14 @@ internal static class EtcdRefusal
             response.ContentType = MediaTypes.Json;
         }
 
-        using Utf8JsonWriter json = new(response.BodyWriter, ProblemWriter.Options);
-        json.WriteStartObject();
-        json.WriteString("error"u8, status.Detail);
-        json.WriteString("message"u8, status.Detail);
-        json.WriteNumber("code"u8, (int)status.StatusCode);
-        json.WriteEndObject();
+        using (Utf8JsonWriter json = new(response.BodyWriter, ProblemWriter.Options))
+        {
+            json.WriteStartObject();
+            writeFields(json);
+            json.WriteEndObject();
+        }
+
+        response.BodyWriter.Write("\n"u8);
     }
 
     private static string OutcomeOf(Status status) => status.StatusCode == StatusCode.PermissionDenied ? ProblemType.Forbidden.Name

@@ -1,6 +1,10 @@
 using System.Buffers;
+using System.IO.Pipelines;
+using System.Text;
 using System.Text.Json;
+using DotNext.Buffers;
 using Grpc.Core;
+using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Server.Http;
 using RaftStore.Server.Service;
@@ -16,7 +20,7 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
     /// <summary>Answers a request that has one answer.</summary>
     public async ValueTask<Problem?> AnswerAsync<TRequest, TResponse>(
         HttpContext context, ApiRequest request, Func<EtcdCall, TRequest, Task<TResponse>> answer)
-        where TRequest : class
+        where TRequest : class, new()
     {
         (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request);
         if (requests is null)
@@ -26,18 +30,19 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
 
         try
         {
-            EtcdCall call = new(request.Call, context.RequestAborted) { Http = context };
-            TResponse message = requests is [var only] ? await answer(call, only) : throw Malformed("one object is needed");
-            bool isLong = await guard.Memory.HoldAsync(context, message, isJson: true);
-            ArrayBufferWriter<byte> body = new(256);
-            using Utf8JsonWriter json = new(body);
-            EtcdJson.Write(json, message);
-            WholeBody.Write(context.Response, MediaTypes.Json, body.WrittenSpan);
-            if (isLong)
+            guard.Check(context, requests[0]);
+            TResponse message = await answer(new EtcdCall(request.Call, context.RequestAborted) { Http = context }, requests[0]);
+            if (await guard.Memory.HoldAsync(context, message, isJson: true))
             {
+                context.Response.ContentType = MediaTypes.Json;
+                await WriteLongAsync(context.Response.BodyWriter, message);
+
                 // The permit must last until the client has it.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
+                return null;
             }
+
+            WholeBody.Write(context.Response, MediaTypes.Json, Encode(message).Span);
         }
         catch (AccessDeniedException denied)
         {
@@ -54,7 +59,7 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
     /// <summary>Answers a request with a line of JSON for each message.</summary>
     public async ValueTask<Problem?> StreamAsync<TRequest, TResponse>(
         HttpContext context, ApiRequest request, Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> answer)
-        where TRequest : class
+        where TRequest : class, new()
     {
         (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request);
         if (requests is null)
@@ -64,23 +69,86 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
 
         try
         {
-            context.Response.ContentType = MediaTypes.Json;
+            context.Response.BeginStream(MediaTypes.Json);
             EtcdCall own = new(request.Call, context.RequestAborted);
             await guard.RunAsync(context, own, call => answer(call, new ListReader<TRequest>(requests), new LineWriter<TResponse>(context.Response)));
         }
         catch (RpcException refused)
         {
-            EtcdRefusal.WriteJson(context.Response, refused.Status);
+            EtcdRefusal.WriteStreamEnd(context.Response, refused.Status);
         }
 
         return null;
     }
 
-    private static RpcException Malformed(string why) => new(new Status(StatusCode.InvalidArgument, why));
+    private static ReadOnlyMemory<byte> Encode<T>(T message)
+    {
+        ArrayBufferWriter<byte> body = new(256);
+        EtcdJson.Write(body, message);
+        return body.WrittenMemory;
+    }
 
-    /// <summary>Reads the body.</summary>
-    /// <returns>No messages if it cannot be read; then either the problem, or null if the client has got its answer.</returns>
+    /// <summary>Writes a response as fast as the client reads: its other fields, and then its operations or its <see cref="DeferredItems"/>.</summary>
+    private static async Task WriteLongAsync<T>(PipeWriter body, T response)
+    {
+        if (response is TxnResponse { Responses: [_, ..] operations } transaction)
+        {
+            await WriteListAsync(body, Encode(transaction with { Responses = null }), "responses", operations, operation => WriteAsync(body, operation));
+        }
+        else if (DeferredItems.In(response).FirstOrDefault() is { } deferred)
+        {
+            await WriteListAsync(body, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.Items(), item =>
+            {
+                EtcdJson.Write(body, item);
+                return Task.CompletedTask;
+            });
+        }
+        else
+        {
+            EtcdJson.Write(body, response);
+        }
+    }
+
+    private static async Task WriteAsync(PipeWriter body, ResponseOp operation)
+    {
+        await (operation switch
+        {
+            { ResponseRange: { } range } => WriteFieldAsync("response_range", range),
+            { ResponsePut: { } put } => WriteFieldAsync("response_put", put),
+            { ResponseDeleteRange: { } delete } => WriteFieldAsync("response_delete_range", delete),
+            _ => WriteFieldAsync("response_txn", operation.ResponseTxn),
+        });
+        body.Write("}"u8);
+
+        Task WriteFieldAsync<T>(string name, T value)
+        {
+            Encoding.UTF8.GetBytes($"{{\"{name}\":", body);
+            return WriteLongAsync(body, value);
+        }
+    }
+
+    /// <param name="head">An object with at least one field. The list becomes its last.</param>
+    private static async Task WriteListAsync<T>(PipeWriter body, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
+    {
+        body.Write(head.Span[..^1]);
+        Encoding.UTF8.GetBytes($",\"{name}\":[", body);
+        foreach ((int i, T element) in elements.Index())
+        {
+            body.Write(i == 0 ? ""u8 : ","u8);
+            await write(element);
+            if (!await body.SendAsync())
+            {
+                throw new OperationCanceledException();
+            }
+        }
+
+        body.Write("]}"u8);
+    }
+
+    /// <summary>Reads the body. An empty one is a request without fields.</summary>
+    /// <returns>At least one message; or none, and either the problem, or null if the client has got its answer.</returns>
     private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request)
+        where T : new()
     {
         using BodyBuffer body = bodies.NewBuffer();
         if (await bodies.ReadAsync(context, request.Route, body) is { } refused)
@@ -90,17 +158,16 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
 
         try
         {
-            return (EtcdJson.Read<T>(body.Bytes.Span), null);
+            return (body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span), null);
         }
         catch (JsonException malformed)
         {
-            string why = malformed.Message.Split('\'') is [_, var field, var rest, ..] && rest.Contains("mapped", StringComparison.Ordinal)
-                ? $"unknown field \"{field}\"" : $"the body is not such a request: {malformed.Message}";
-            EtcdRefusal.WriteJson(context.Response, Malformed(why).Status);
+            EtcdRefusal.WriteJson(context.Response, new Status(StatusCode.InvalidArgument, $"the body is not such a request: {malformed.Message}"));
             return (null, null);
         }
     }
 
+    /// <summary>Sends each message as one HTTP chunk. OpenStack's client parses chunks, not lines.</summary>
     private sealed class LineWriter<T>(HttpResponse response) : IServerStreamWriter<T>
     {
         /// <inheritdoc/>
@@ -112,16 +179,11 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
         /// <inheritdoc/>
         public async Task WriteAsync(T message, CancellationToken cancellationToken)
         {
-            using (Utf8JsonWriter json = new(response.BodyWriter))
-            {
-                json.WriteStartObject();
-                json.WritePropertyName("result"u8);
-                EtcdJson.Write(json, message);
-                json.WriteEndObject();
-            }
-
-            response.BodyWriter.Write("\n"u8);
-            await response.BodyWriter.FlushAsync(cancellationToken);
+            using PoolingArrayBufferWriter<byte> line = new();
+            line.Write("{\"result\":"u8);
+            EtcdJson.Write(line, message);
+            line.Write("}\n"u8);
+            await response.BodyWriter.WriteAsync(line.WrittenMemory, cancellationToken);
         }
     }
 }

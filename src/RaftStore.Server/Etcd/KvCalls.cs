@@ -2,6 +2,7 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Server.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 
@@ -15,8 +16,7 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
-        ReadTerms terms = new(request.Serializable, Revision: query.Revision == 0 ? null : query.Revision) { ReadsKeys = true };
-        ReadOutcome read = await store.ReadAsync(call.Service, terms, isShort ? ResumeOn.Pump : ResumeOn.ThreadPool);
+        ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request), isShort ? ResumeOn.Pump : ResumeOn.ThreadPool);
         KvReader reader = read.Reader ?? throw EtcdErrors.Of(read.Problem!);
         RangeResponse? response = null;
         try
@@ -40,6 +40,40 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
         {
             Release(call, reader, response);
         }
+    }
+
+    /// <summary>Reads a range in many messages, all at one revision, as etcd 3.7 does.</summary>
+    public async Task RangeStreamAsync(EtcdCall call, RangeRequest request, IServerStreamWriter<RangeStreamResponse> responses)
+    {
+        RangeQuery query = EtcdMessages.ToQuery(request);
+        if (!(query with { Revision = 0 }).IsSimple)
+        {
+            string what = query is { Order: ItemOrder.Key, IsDescending: false } ? "revision filters" : "custom sort orders";
+            throw new RpcException(new Status(StatusCode.Unimplemented, $"RangeStream does not support {what}"));
+        }
+
+        using ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request));
+        RangeCursor cursor = (read.Reader ?? throw EtcdErrors.Of(read.Problem!)).Read(query);
+        if (await store.Responses.HoldAsync(call.Http!, 2 * CallMemory.BytesForChunks(cursor.Measure().LongestBytes)) is { } refused)
+        {
+            throw EtcdErrors.OfMemory(refused);
+        }
+
+        (List<KeyValue> chunk, long bytes) = ([], 0);
+        foreach (KvItem item in cursor.Items())
+        {
+            if (bytes >= ResponseMemory.ChunkBytes)
+            {
+                await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
+                (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isKnown: true), 0);
+            }
+
+            chunk.Add(item.ToMessage());
+            bytes += item.Key.Length + item.Value.Length + KvLimits.VersionOverheadBytes;
+        }
+
+        RangeResponse last = new() { Header = host.HeaderAt(read.View!.Revision), Kvs = chunk, More = cursor.More, Count = cursor.Count() };
+        await responses.WriteAsync(new RangeStreamResponse { RangeResponse = last }, call.Cancelled);
     }
 
     /// <summary>Writes a key.</summary>
@@ -66,7 +100,8 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
     /// <summary>Drops the history before a revision.</summary>
     public async Task<CompactionResponse> CompactAsync(EtcdCall call, CompactionRequest request)
     {
-        ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(Math.Max(0, request.Revision)));
+        long revision = request.Revision >= 0 ? request.Revision : throw EtcdErrors.Compacted();
+        ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(revision));
         return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new CompactionResponse { Header = host.HeaderAt(outcome.Result.Revision) };
     }
 
@@ -122,6 +157,9 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
             Release(call, outcome.Reader, response);
         }
     }
+
+    private static ReadTerms TermsOf(RangeRequest request)
+        => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
 
     /// <summary>Ends a read scope now, or with the request if the response still has items in the store.</summary>
     private static void Release(EtcdCall call, KvReader? reader, object? response)

@@ -5,18 +5,38 @@ using RaftStore.Kv;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Server.Health;
+using RaftStore.Server.Http;
 using RaftStore.Server.Service;
+using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Etcd;
 
 /// <summary>etcd's service <c>Maintenance</c>. Its answers are about the node that was asked.</summary>
-internal sealed class MaintenanceCalls(NodeHost host, StoreService store, MemberService members)
+internal sealed class MaintenanceCalls(NodeHost host, StoreService store, MemberService members, ServerSettings settings)
 {
-    /// <summary>The version of etcd that this API is equal to. Kubernetes asks watches for their progress from 3.5.13 on.</summary>
-    public const string EtcdVersion = "3.5.21";
+    /// <summary>The version that clients are told, without its patch number, as etcd names a cluster's version.</summary>
+    public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
 
     private ulong Self => host.Id.Value;
+
+    /// <summary>Refuses: there is no older etcd to go back to.</summary>
+    public static Task<HeaderResponse> DowngradeAsync(EtcdCall call, DowngradeRequest request) => throw (
+        request.Action == DowngradeAction.Cancel ? EtcdErrors.Precondition("no inflight downgrade job")
+        : EtcdErrors.Invalid(Version.TryParse(request.Version, out _) ? "invalid downgrade target version" : "wrong downgrade target version format"));
+
+    /// <summary>Answers <c>GET /version</c>.</summary>
+    public ValueTask<Problem?> VersionAsync(HttpContext context, ApiRequest request)
+    {
+        WholeBody.WriteJson(context.Response, json =>
+        {
+            json.WriteString("etcdserver"u8, settings.EtcdVersion.ToString());
+            json.WriteString("etcdcluster"u8, ClusterVersion);
+            json.WriteString("storage"u8, ClusterVersion);
+        });
+        return default;
+    }
 
     /// <summary>Tells the node's state.</summary>
     public Task<StatusResponse> StatusAsync(EtcdCall call, EmptyRequest request)
@@ -26,7 +46,7 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
         return Task.FromResult(new StatusResponse
         {
             Header = host.Header(),
-            Version = EtcdVersion,
+            Version = settings.EtcdVersion.ToString(),
             DbSize = size,
             DbSizeInUse = size,
             Leader = status.Leader.Value,
@@ -34,7 +54,14 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
             RaftTerm = (ulong)status.Term,
             RaftAppliedIndex = (ulong)status.AppliedIndex,
             IsLearner = status.Configuration.IsLearner(host.Id),
-            Errors = IsFull() ? ["etcdserver: mvcc: database space exceeded"] : null,
+            Errors =
+            [
+                .. status.Leader.IsNone ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
+                .. Alarms.Of(host.Replica).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
+            ],
+            StorageVersion = ClusterVersion,
+            DbSizeQuota = host.Replica.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes).LimitBytes : 0,
+            DowngradeInfo = new DowngradeInfo(),
         });
     }
 
@@ -43,41 +70,35 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool isSet = request.Action == AlarmAction.Activate;
-        if (request.Alarm != AlarmType.Corrupt && request.Action != AlarmAction.Get && isSet != await IsReadOnlyAsync(call))
+        if (request.Action == AlarmAction.Get)
         {
-            ServiceCall change = call.Service with { Right = Right.Settings };
-            if ((await store.ChangeSettingsAsync(change, [new KvSettingChange(KvSetting.Find("readOnly")!, isSet ? 1 : 0)])).Problem is { } refused)
-            {
-                throw EtcdErrors.Of(refused);
-            }
-
-            return new AlarmResponse { Header = host.Header(), Alarms = [new AlarmMember { MemberId = Self, Alarm = AlarmType.Nospace }] };
+            return ToResponse(Alarms.Of(host.Replica!).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
         }
 
-        List<AlarmMember> alarms = [];
-        if (IsFull() && request.Alarm is AlarmType.None or AlarmType.Nospace)
+        if (request.Alarm != AlarmType.Nospace || isSet == await IsReadOnlyAsync(call))
         {
-            alarms.Add(new AlarmMember { MemberId = Self, Alarm = AlarmType.Nospace });
+            return ToResponse(isSet && request.Alarm == AlarmType.Nospace ? [request.Alarm] : []);
         }
 
-        if (host.Replica!.Status.Divergence is not null && request.Alarm is AlarmType.None or AlarmType.Corrupt)
-        {
-            alarms.Add(new AlarmMember { MemberId = Self, Alarm = AlarmType.Corrupt });
-        }
+        KvSettingChange change = new(KvSetting.Find("readOnly")!, isSet ? 1 : 0);
+        return (await store.ChangeSettingsAsync(call.Service with { Right = Right.Settings }, [change])).Problem is { } refused
+            ? throw EtcdErrors.Of(refused) : ToResponse([request.Alarm]);
 
-        return new AlarmResponse { Header = host.Header(), Alarms = alarms };
+        AlarmResponse ToResponse(IEnumerable<AlarmType> alarms)
+            => new() { Header = host.Header(), Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })] };
     }
 
     /// <summary>Has nothing to do: the store needs no defragmentation.</summary>
     public Task<HeaderResponse> DefragmentAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new HeaderResponse { Header = host.Header() });
 
     /// <summary>A hash of this node's data as it is now.</summary>
-    public Task<HashResponse> HashAsync(EtcdCall call, EmptyRequest request) => HashKvAsync(call, new HashKvRequest());
+    public async Task<HashResponse> HashAsync(EtcdCall call, EmptyRequest request)
+        => await HashKvAsync(call, new HashKvRequest()) with { CompactRevision = 0, HashRevision = 0 };
 
     /// <summary>A hash of the keys at a revision. It is the same on all members.</summary>
     public async Task<HashResponse> HashKvAsync(EtcdCall call, HashKvRequest request)
     {
-        long? revision = request.Revision == 0 ? null : request.Revision;
+        long? revision = request.Revision <= 0 ? null : request.Revision;
         using ReadOutcome read = await store.ReadAsync(call.Service, new ReadTerms(IsStale: true, Revision: revision) { ReadsKeys = true });
         if (read.Problem is { } refused)
         {
@@ -95,7 +116,13 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
             hash.Append(item.KeyAndValue);
             return true;
         });
-        return new HashResponse { Header = host.HeaderAt(view.Revision), Hash = hash.GetCurrentHashAsUInt32(), CompactRevision = view.CompactedRevision };
+        return new HashResponse
+        {
+            Header = host.HeaderAt(view.Revision),
+            Hash = hash.GetCurrentHashAsUInt32(),
+            CompactRevision = view.IsCompacted ? view.CompactedRevision : -1,
+            HashRevision = revision ?? view.Revision,
+        };
     }
 
     /// <summary>Hands leadership to another member. Only the leader takes this request.</summary>
@@ -132,7 +159,4 @@ internal sealed class MaintenanceCalls(NodeHost host, StoreService store, Member
     /// <summary>Anybody may ask for the size. So if rights are checked, it is rounded up to whole mebibytes, and tells nothing about single values.</summary>
     private long PublicSize() => host.Replica!.View is not { } view ? 0
         : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
-
-    /// <summary>The node's own quota does not count here, because it raises the alarm by making the store read-only.</summary>
-    private bool IsFull() => host.Replica!.View is { } view && QuotaUse.Of(view, ownBytes: 0).HasAlarm;
 }

@@ -1,4 +1,4 @@
-using System.Globalization;
+using System.IO.Hashing;
 using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
@@ -25,7 +25,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     /// <summary>Waits for a lock.</summary>
     public async Task<LockResponse> LockAsync(EtcdCall call, LockRequest request)
     {
-        KeyValue own = await EnterAsync(call, request.Name, request.Lease, default);
+        (KeyValue own, _) = await EnterAsync(call, request.Name, request.Lease, value: null);
         return new LockResponse { Header = host.Header(), Key = own.Key };
     }
 
@@ -36,10 +36,10 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     /// <summary>Waits until the caller is elected.</summary>
     public async Task<CampaignResponse> CampaignAsync(EtcdCall call, CampaignRequest request)
     {
-        KeyValue own = await EnterAsync(call, request.Name, request.Lease, request.Value);
+        (KeyValue own, ResponseHeader entered) = await EnterAsync(call, request.Name, request.Lease, request.Value);
         return new CampaignResponse
         {
-            Header = host.Header(),
+            Header = entered,
             Leader = new LeaderKey { Name = request.Name, Key = own.Key, Rev = own.CreateRevision, Lease = own.Lease },
         };
     }
@@ -65,36 +65,50 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     {
         RangeResponse found = await OldestAsync(call, request.Name);
         return found.Kvs is [var leader]
-            ? new LeaderResponse { Header = found.Header, Kv = leader } : throw new RpcException(new Status(StatusCode.Unknown, "election: no leader"));
+            ? new LeaderResponse { Header = found.Header, Kv = leader } : throw EtcdErrors.Unknown("election: no leader");
     }
 
-    /// <summary>Sends the leader's key whenever it changes.</summary>
+    /// <summary>Sends the leader's key, and every value that it proclaims. Then it does the same for the next leader.</summary>
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> answers)
     {
-        KeyRange range = Under(request.Name);
-        long sent = 0;
-        while (true)
+        for (long sent = 0; ;)
         {
             RangeResponse found = await OldestAsync(call, request.Name);
-            if (found.Kvs is [var leader] && leader.ModRevision != sent)
+            (KeyValue? leader, long revision) = (found.Kvs?.FirstOrDefault(), found.Header!.Revision);
+            leader ??= await ChangesAsync(call, new WatchQuery(Under(request.Name)) { HasDeletes = false }, revision).FirstOrDefaultAsync();
+            if (leader is null)
             {
-                sent = leader.ModRevision;
-                await answers.WriteAsync(new LeaderResponse { Header = found.Header, Kv = leader }, call.Cancelled);
+                continue;
             }
 
-            await WaitAsync(call, new WatchQuery(range), found.Header!.Revision);
+            revision = Math.Max(revision, leader.ModRevision);
+            IAsyncEnumerable<KeyValue> values = ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision).Prepend(leader);
+            await foreach (KeyValue value in values.TakeWhile(value => value.Version > 0).Where(value => value.ModRevision != sent))
+            {
+                sent = value.ModRevision;
+                await answers.WriteAsync(new LeaderResponse { Header = host.HeaderAt(Math.Max(revision, sent)), Kv = value }, call.Cancelled);
+            }
         }
     }
 
-    private static RpcException MissingLeader() => new(new Status(StatusCode.Unknown, "\"leader\" field must be provided"));
+    private static RpcException MissingLeader() => EtcdErrors.Unknown("\"leader\" field must be provided");
 
-    private static RpcException NotLeader() => new(new Status(StatusCode.Unknown, "election: not leader"));
+    private static RpcException NotLeader() => EtcdErrors.Unknown("election: not leader");
 
     private static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
+    /// <summary>All calls with one name and lease share a key, and a later one must not write it. So they meet at an idempotency key: of
+    /// <see cref="TryLeaveAsync"/> and <see cref="PinAsync"/>, only the first is carried out.</summary>
+    private static ServiceCall Once(EtcdCall call, KeyValue own) => call.Service with
+    {
+        Caller = Caller.Cluster,
+        Guard = new WriteGuard(FormattableString.Invariant($"queue-{own.CreateRevision}-{XxHash64.HashToUInt64(own.Key.Span):x}"), 0, Lock: null, 0),
+    };
+
     /// <summary>Joins a queue, and waits until nobody is before the caller.</summary>
-    /// <returns>The caller's key.</returns>
-    private async Task<KeyValue> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value)
+    /// <param name="value">What the key must hold; null to leave an existing one as it is.</param>
+    /// <returns>The caller's key, and the header of the transaction that joined.</returns>
+    private async Task<(KeyValue Own, ResponseHeader Entered)> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte>? value)
     {
         if (lease == 0)
         {
@@ -102,38 +116,49 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             lease = granted.Problem is { } refused ? throw EtcdErrors.Of(refused) : granted.Result.Lease!.Value.Id;
         }
 
-        byte[] key = [.. name.Span, .. Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"/{lease:x}"))];
+        string digits = lease < 0 ? FormattableString.Invariant($"-{-(Int128)lease:x}") : FormattableString.Invariant($"{lease:x}");
+        byte[] key = [.. name.Span, .. Encoding.ASCII.GetBytes("/" + digits)];
         RequestOp read = new() { RequestRange = new RangeRequest { Key = key } };
-        RequestOp put = new() { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease } };
+        RequestOp put = new() { RequestPut = new PutRequest { Key = key, Value = value.GetValueOrDefault(), Lease = lease } };
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
         call = call with { Cancelled = end.Token, Http = null };
         while (true)
         {
-            TxnResponse entered = await transactions.TxnAsync(call, new TxnRequest { Success = [put, read] });
+            Compare isNew = new() { Key = key, Target = CompareTarget.Create };
+            TxnResponse entered = await transactions.TxnAsync(call, new TxnRequest { Compare = [isNew], Success = [put, read], Failure = [read] });
             KeyValue own = entered.Responses![^1].ResponseRange!.Kvs![0];
             try
             {
-                if (await WaitForTurnAsync(call, Under(name), own))
+                if (value is { } wanted && !wanted.Span.SequenceEqual(own.Value.Span))
                 {
-                    return own;
+                    await IfLeaderAsync(call, new LeaderKey { Key = key, Rev = own.CreateRevision }, put);
                 }
 
-                // If another call has written the key, its failure may have deleted it. That must not end this call, which joins the queue again.
-                if (await WaitAsync(call, new WatchQuery(KeyRange.Only(key)), own.ModRevision) is not { Version: > 0 })
+                bool isOldest = await WaitForTurnAsync(call, Under(name), own);
+                if (isOldest && entered.Succeeded)
                 {
-                    throw new RpcException(new Status(StatusCode.Unknown, "mutex: session is expired"));
+                    return (own, entered.Header!);
+                }
+
+                // The call that created the key may fail at any moment, and must not delete it once this one has the lock.
+                bool hasAnotherLeft = await PinAsync(call, own);
+                if (isOldest && await WaitForTurnAsync(call, Under(name), own))
+                {
+                    return (own, entered.Header!);
+                }
+
+                // If another call's failure has deleted the key, this call joins the queue again.
+                if (!hasAnotherLeft)
+                {
+                    throw EtcdErrors.Unknown("mutex: session is expired");
                 }
             }
             catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
             {
                 // The caller has gone, or hears that it has no place in the queue. Then its key must not hold up those behind it.
                 // That also holds if they have lost the permission for it.
-                ServiceCall leaving = call.Service with { Caller = Caller.Cluster };
-                if (!await TryLeaveAsync(leaving, Under(name), own))
-                {
-                    _ = Task.Run(() => LeaveAsync(leaving, Under(name), own), CancellationToken.None);
-                }
-
+                Func<Task<bool>> leave = () => TryLeaveAsync(Once(call, own), Under(name), own, isCreator: entered.Succeeded);
+                _ = await leave() ? Task.CompletedTask : Task.Run(() => KeepTryingAsync(leave), CancellationToken.None);
                 throw stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
             }
         }
@@ -166,8 +191,8 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             }
 
             using var either = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-            Task[] deletes = [.. new[] { before, own }.Select(key => WaitAsync(
-                call with { Cancelled = either.Token }, new WatchQuery(KeyRange.Only(key.Key)) { HasPuts = false }, last.Header!.Revision))];
+            Task[] deletes = [.. new[] { before, own }.Select(key => ChangesAsync(
+                call with { Cancelled = either.Token }, new WatchQuery(KeyRange.Only(key.Key)) { HasPuts = false }, last.Header!.Revision).AnyAsync().AsTask())];
             Task first = await Task.WhenAny(deletes);
             await either.CancelAsync();
             await Task.WhenAll(deletes).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -176,45 +201,42 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
     }
 
     /// <summary>Keeps trying to leave after the call has failed.</summary>
-    private async Task LeaveAsync(ServiceCall call, KeyRange queue, KeyValue own)
+    private async Task KeepTryingAsync(Func<Task<bool>> leave)
     {
         for (int i = 0; i < LeavingTriesMax && !stopping.IsCancellationRequested; i++)
         {
             await Task.Delay(LeavingPause, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (await TryLeaveAsync(call, queue, own))
+            if (await leave())
             {
                 return;
             }
         }
     }
 
-    /// <summary>Deletes a call's key, unless a later call has written it. All calls with one name and lease share the key.</summary>
-    /// <remarks>If an earlier call has written it, that one may have been given the lock. Then the key stays if it is the oldest.</remarks>
+    /// <summary>Makes sure that no failed call deletes a key from now on.</summary>
+    /// <returns>True if one has already tried to.</returns>
+    private async Task<bool> PinAsync(EtcdCall call, KeyValue own) =>
+        (await store.WriteAsync(Once(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
+        && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
+
+    /// <summary>Deletes a failed call's key, unless it is pinned.</summary>
+    /// <param name="isCreator">False if an earlier call has created the key. That one may have the lock, so the key stays if it is the oldest.</param>
     /// <returns>False if the cluster did not answer.</returns>
-    private async Task<bool> TryLeaveAsync(ServiceCall call, KeyRange queue, KeyValue own)
+    private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
     {
-        RequestOp delete = new() { RequestDeleteRange = new DeleteRangeRequest { Key = own.Key } };
-        Compare isOldest = new()
+        (KvOperations delete, KvOperations unlessOldest) = (new(), new());
+        delete.Delete(new DeleteCommand(own.Key.Span));
+        KvCompare isOldest = new(queue.Start, queue, KvCompareTarget.CreateRevision, KvCompareOperator.Greater, own.CreateRevision - 1, default);
+        unlessOldest.Transact(new KvTransaction([isOldest], new KvOperations(), delete));
+        KvCompare isSame = KvCompare.Of(own.Key, KvCompareTarget.CreateRevision, KvCompareOperator.Equal, own.CreateRevision);
+        ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
+        if (left.Result.Status == KvStatus.TooManyKeys)
         {
-            Key = queue.Start,
-            RangeEnd = queue.End!.Value,
-            Target = CompareTarget.Create,
-            Result = CompareResult.Greater,
-            CreateRevision = own.CreateRevision - 1,
-        };
-        try
-        {
-            await transactions.TxnAsync(new EtcdCall(call, CancellationToken.None), new TxnRequest
-            {
-                Compare = [new Compare { Key = own.Key, Target = CompareTarget.Mod, ModRevision = own.ModRevision }],
-                Success = [own.Version == 1 ? delete : new RequestOp { RequestTxn = new TxnRequest { Compare = [isOldest], Failure = [delete] } }],
-            });
-            return true;
+            // Nobody has the lock through a key that is not the oldest, so this much is safe without the idempotency key.
+            await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
         }
-        catch (RpcException)
-        {
-            return false;
-        }
+
+        return left.Problem is null || left.Problem.Type == ProblemType.KeyReused;
     }
 
     private async Task<HeaderResponse?> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
@@ -239,14 +261,12 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         });
     }
 
-    /// <summary>Waits for a change after a revision.</summary>
-    /// <returns>The first change, with version 0 for a delete; null if history no longer tells.</returns>
-    private async Task<KvItem?> WaitAsync(EtcdCall call, WatchQuery query, long afterRevision)
+    /// <summary>The changes after a revision, with version 0 for a delete. They end where history no longer tells.</summary>
+    private async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
         (WatchStream? stream, Problem? problem) = await store.WatchAsync(call.Service, query, afterRevision);
         using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
-        List<WatchMessage> messages = [];
-        while (changes is { ResumeAt: 0 } && messages.Count == 0)
+        for (List<WatchMessage> messages = []; changes is { ResumeAt: 0 }; messages.Clear())
         {
             if (changes.IsStalled)
             {
@@ -254,8 +274,10 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             }
 
             await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
+            foreach (WatchedChange change in messages.SelectMany(message => message.Changes))
+            {
+                yield return change.Item.ToMessage();
+            }
         }
-
-        return messages is [var first, ..] ? first.Changes[0].Item : null;
     }
 }

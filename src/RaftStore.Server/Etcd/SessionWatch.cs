@@ -11,8 +11,11 @@ internal sealed class SessionWatch : IDisposable
     /// <summary>An answer with more bytes of keys and values is split if the client allows that.</summary>
     private const long FragmentBytesMax = 1 << 20;
 
-    /// <summary>If more revisions than this are waiting, the client is behind, and gets them in one answer.</summary>
+    /// <summary>If more revisions than this are waiting, the client is behind, and gets several in one answer.</summary>
     private const int SeparateMax = 32;
+
+    /// <summary>The most revisions in one answer, as in etcd.</summary>
+    private const int MaxRevisions = 1000;
 
     /// <summary>About what an event takes in a message besides its keys and values, in bytes.</summary>
     private const int EventOverheadBytes = 32;
@@ -61,21 +64,25 @@ internal sealed class SessionWatch : IDisposable
         };
     }
 
-    /// <summary>The answers for some changes. As with etcd, what the client had missed at the beginning is in one answer, and later each revision has its own.
-    /// A revision is never divided, unless the client allows parts.</summary>
+    /// <summary>The answers for some changes. As with etcd, what the client had missed at the beginning comes in answers of <see cref="MaxRevisions"/>,
+    /// and later each revision has its own. A revision is never divided, unless the client allows parts.</summary>
+    /// <returns>Each with the revision for its header, and the memory that it takes.</returns>
     /// <param name="isEncoded">True for gRPC, which sends the same bytes to every watch. False for JSON.</param>
     public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToAnswers(IReadOnlyList<WatchMessage> messages, bool isEncoded)
     {
         List<WatchedChange> events = [];
-        long bytes = 0;
+        (long bytes, int revisions) = (0, 0);
         foreach (WatchMessage message in messages)
         {
-            if (events.Count > 0 && message.Revision > _begun && messages.Count <= SeparateMax)
+            // Many clients refuse a message above 4 MiB, and must not get one only because they were slow.
+            bool isSeparate = message.Revision > _begun && (messages.Count <= SeparateMax || bytes + message.Bytes > FragmentBytesMax);
+            if (events.Count > 0 && (isSeparate || revisions == MaxRevisions))
             {
                 yield return ToResponse(events, isEncoded, isFragment: false);
-                (events, bytes) = ([], 0);
+                (events, bytes, revisions) = ([], 0, 0);
             }
 
+            revisions++;
             foreach (WatchedChange change in message.Changes)
             {
                 long size = change.Bytes + EventOverheadBytes;
@@ -112,7 +119,7 @@ internal sealed class SessionWatch : IDisposable
         WatchResponse response = isEncoded
             ? new() { WatchId = Id, Fragment = isFragment, EncodedEvents = changes.ConvertAll(Encode) }
             : new() { WatchId = Id, Fragment = isFragment, Events = changes.ConvertAll(ToEvent) };
-        return (response, changes[^1].Item.ModRevision, changes.Sum(change => change.Bytes + EventOverheadBytes) * (isEncoded ? 1 : 2));
+        return (response, Math.Max(_begun, changes[^1].Item.ModRevision), changes.Sum(change => change.Bytes + EventOverheadBytes) * (isEncoded ? 1 : 2));
     }
 
     private static Event ToEvent(WatchedChange change) => change.Item.Version == 0

@@ -8,17 +8,15 @@ namespace RaftStore.Server.Etcd;
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
 internal sealed class TxnCalls(NodeHost host, StoreService store)
 {
+    /// <summary>How much longer a comparison or an operation may be in a command than in the request, in bytes.</summary>
+    private const int PartOverheadBytes = 64;
+
     /// <summary>Carries out a transaction.</summary>
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
+        int parts = TxnRules.Check(request);
         KvTransaction transaction = ToTransaction(request);
-        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request));
-        if (outcome.Problem?.Type == ProblemType.InvalidRequest && transaction.Check() is not null)
-        {
-            // Everything else that a transaction may not do has been checked.
-            throw EtcdErrors.DuplicateKey();
-        }
-
+        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes: parts * PartOverheadBytes);
         return await KvCalls.RespondAsync(call, outcome, !transaction.OnlyReads,
             async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = host.HeaderAt(outcome.Result.Revision) });
     }
@@ -42,17 +40,11 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
     }
 
     private static KvTransaction ToTransaction(TxnRequest request)
-    {
-        (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);
-        return Math.Max(compares.Count, Math.Max(success.Count, failure.Count)) > KvTransaction.OperationsMax
-            ? throw EtcdErrors.TooManyOperations()
-            : new KvTransaction([.. compares.Select(ToCompare)], ToOperations(success), ToOperations(failure));
-    }
+        => new(request.Compare?.ConvertAll(ToCompare) ?? [], ToOperations(request.Success ?? []), ToOperations(request.Failure ?? []));
 
-    /// <param name="compare">JSON can say null here.</param>
-    private static KvCompare ToCompare(Compare? compare)
+    private static KvCompare ToCompare(Compare compare)
     {
-        KeyRange range = EtcdMessages.ToRange((compare ?? throw EtcdErrors.EmptyKey()).Key, compare.RangeEnd);
+        KeyRange range = EtcdMessages.ToRange(compare.Key, compare.RangeEnd);
         (KvCompareTarget target, long number) = compare.Target switch
         {
             CompareTarget.Version => (KvCompareTarget.Version, compare.Version),
@@ -77,7 +69,7 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
         KvOperations operations = new();
         foreach (RequestOp request in requests)
         {
-            if ((request ?? throw EtcdErrors.EmptyKey()).RequestRange is { } read)
+            if (request.RequestRange is { } read)
             {
                 operations.Read(EtcdMessages.ToQuery(read));
             }
@@ -97,13 +89,9 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
                     operations.Delete(new DeleteRangeCommand(range, delete.PrevKv));
                 }
             }
-            else if (request.RequestTxn is { } nested)
-            {
-                operations.Transact(ToTransaction(nested));
-            }
             else
             {
-                throw EtcdErrors.EmptyKey();
+                operations.Transact(ToTransaction(request.RequestTxn!));
             }
         }
 
@@ -114,11 +102,13 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
     {
         bool succeeded = result.Status == KvStatus.Done;
         List<RequestOp> requests = (succeeded ? request.Success : request.Failure) ?? [];
-        ResponseHeader header = new() { Revision = result.Revision };
+        ResponseHeader header = new();
         List<ResponseOp> responses = new(requests.Count);
         for (int i = 0; i < requests.Count; i++)
         {
+            // Operations before the first change show the old revision.
             KvResult part = result.Parts[i];
+            header = header.Revision == part.Revision ? header : new ResponseHeader { Revision = part.Revision };
             responses.Add(requests[i] switch
             {
                 { RequestRange: not null } when part.Deferred is { } query
@@ -126,8 +116,8 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
                 { RequestRange: not null }
                     => new ResponseOp { ResponseRange = new() { Header = header, Kvs = ItemsOf(part), Count = part.Deleted, More = part.Version != 0 } },
                 { RequestPut: not null } => new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() } },
-                { RequestDeleteRange: null, RequestTxn: { } nested }
-                    => new ResponseOp { ResponseTxn = await ToResponseAsync(call, nested, part, reader) with { Header = header } },
+                { RequestTxn: { } nested }
+                    => new ResponseOp { ResponseTxn = await ToResponseAsync(call, nested, part, reader) with { Header = new ResponseHeader() } },
                 _ => new ResponseOp { ResponseDeleteRange = await ToDeleteResponseAsync(call, part, reader, store) with { Header = header } },
             });
         }

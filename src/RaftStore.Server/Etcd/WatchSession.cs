@@ -22,6 +22,15 @@ internal sealed class WatchSession(
     /// <summary>How much memory the changes from history in one response may take, in bytes, unless one revision needs more.</summary>
     private const long HistoryBytesMax = 32 << 20;
 
+    /// <summary>How long a new watch waits until this node has caught up, in milliseconds.</summary>
+    private const int ConfirmTimeoutMs = 2000;
+
+    /// <summary>How many ids of compacted watches to remember for clients that never cancel them.</summary>
+    private const int MaxCompacted = 10_000;
+
+    /// <summary>How long a stream stays open that can have no watch, because its client is not logged in.</summary>
+    private static readonly TimeSpan StrangerLifetime = TimeSpan.FromSeconds(8);
+
     private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
 
     /// <summary>How often to look whether all changes up to the latest revision are sent, when the client asked for its progress.</summary>
@@ -35,6 +44,10 @@ internal sealed class WatchSession(
     private readonly SemaphoreSlim _turn = new(1, 1);
 
     private readonly Dictionary<long, SessionWatch> _watches = [];
+
+    /// <summary>As in etcd, a watch that has ended as compacted keeps its id until the client cancels it.</summary>
+    private readonly HashSet<long> _compacted = [];
+
     private readonly List<Task> _tasks = [];
     private readonly object _memoryOwner = call.Http is { } http ? ResponseMemory.OwnerOf(http) : new object();
     private long _nextId;
@@ -45,6 +58,12 @@ internal sealed class WatchSession(
     /// <exception cref="RpcException">This node cannot serve the stream any more.</exception>
     public async Task RunAsync(IAsyncStreamReader<WatchRequest> requests)
     {
+        if (call.Service.Caller.Refusal is { } stranger)
+        {
+            _failure = ExceptionDispatchInfo.Capture(EtcdErrors.Of(stranger));
+            _end.CancelAfter(StrangerLifetime);
+        }
+
         try
         {
             await ServeAsync(requests);
@@ -97,23 +116,25 @@ internal sealed class WatchSession(
 
     private async Task CreateAsync(WatchCreateRequest request)
     {
-        if (SessionWatch.ToQuery(request) is not { } query)
-        {
-            await SendAsync(Refusal("mvcc: watcher range is empty"));
-            return;
-        }
-
-        long? after = request.StartRevision > 0 ? request.StartRevision - 1 : null;
-        WatchStream? stream;
-        Problem? problem;
+        WatchQuery? query = SessionWatch.ToQuery(request);
+        string? refusal = request.StartRevision < 0 ? EtcdErrors.Compacted().Status.Detail
+            : call.Service.Caller.Refusal is { } stranger ? ReasonOf(EtcdErrors.Of(stranger))
+            : query is null ? "mvcc: watcher range is empty" : null;
+        (WatchStream? stream, Problem? problem) = (null, null);
         try
         {
-            (stream, problem) = await store.WatchAsync(call.Service, query, after);
+            (stream, problem) = refusal is null ? await OpenAsync(query!, request.StartRevision) : default;
+            refusal ??= problem?.Type == ProblemType.Unauthenticated ? ReasonOf(EtcdErrors.Of(problem)) : null;
         }
         catch (AccessDeniedException denied)
         {
+            refusal = ReasonOf(EtcdErrors.Of(denied));
+        }
+
+        if (refusal is not null)
+        {
             // The other watches of the stream go on.
-            await SendAsync(Refusal(EtcdErrors.Of(denied).Status.Detail));
+            await SendAsync(Refusal(refusal));
             return;
         }
 
@@ -133,6 +154,27 @@ internal sealed class WatchSession(
         }
     }
 
+    /// <summary>A watch from now on begins after all that the cluster has acknowledged. Without a majority it begins, as in etcd, at this node's
+    /// revision.</summary>
+    private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
+    {
+        long after = startRevision - 1;
+        if (startRevision == 0)
+        {
+            if (!host.Replica!.Status.Leader.IsNone)
+            {
+                await host.Replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs);
+            }
+
+            after = host.Header().Revision;
+        }
+
+        return await store.WatchAsync(call.Service, query, after);
+    }
+
+    /// <summary>An error as Go prints it. jetcd logs in again when it reads that of an invalid token.</summary>
+    private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
+
     /// <summary>Gives a watch its id, tells the client, and begins to follow it.</summary>
     /// <param name="stream">Null if its start has been compacted. If this throws, the caller still owns it.</param>
     private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
@@ -140,7 +182,7 @@ internal sealed class WatchSession(
         await _turn.WaitAsync(_end.Token);
         try
         {
-            if (request.WatchId != 0 && _watches.ContainsKey(request.WatchId))
+            if (request.WatchId != 0 && IsInUse(request.WatchId))
             {
                 await answers.WriteAsync(Refusal("mvcc: duplicate watch ID provided on the WatchStream"), _end.Token);
                 stream?.Dispose();
@@ -148,10 +190,11 @@ internal sealed class WatchSession(
             }
 
             long id = request.WatchId != 0 ? request.WatchId : FreeId();
-            ResponseHeader header = request.StartRevision <= 0 ? host.HeaderAt(stream!.Revision) : host.Header();
+            ResponseHeader header = request.StartRevision == 0 && stream is not null ? host.HeaderAt(stream.Revision) : host.Header();
             await answers.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
             if (stream is null)
             {
+                KeepId(id);
                 await answers.WriteAsync(
                     new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = host.Replica!.View!.WatchableRevision }, _end.Token);
                 return;
@@ -171,9 +214,19 @@ internal sealed class WatchSession(
         }
     }
 
+    private bool IsInUse(long id) => _watches.ContainsKey(id) || _compacted.Contains(id);
+
+    private void KeepId(long id)
+    {
+        if (_compacted.Count < MaxCompacted)
+        {
+            _compacted.Add(id);
+        }
+    }
+
     private long FreeId()
     {
-        while (_watches.ContainsKey(_nextId))
+        while (IsInUse(_nextId))
         {
             _nextId++;
         }
@@ -216,7 +269,7 @@ internal sealed class WatchSession(
         }
         catch (AccessDeniedException denied)
         {
-            await EndAsync(watch.Id, new WatchResponse { WatchId = watch.Id, Canceled = true, CancelReason = EtcdErrors.Of(denied).Status.Detail });
+            await EndAsync(watch.Id, new WatchResponse { WatchId = watch.Id, Canceled = true, CancelReason = ReasonOf(EtcdErrors.Of(denied)) });
         }
         catch (OperationCanceledException) when (watch.Ended.IsCancellationRequested)
         {
@@ -270,9 +323,14 @@ internal sealed class WatchSession(
         await _turn.WaitAsync(_end.Token);
         try
         {
-            if (_watches.Remove(id, out SessionWatch? watch))
+            if (_watches.Remove(id, out SessionWatch? watch) || _compacted.Remove(id))
             {
-                watch.End();
+                watch?.End();
+                if (last.CompactRevision != 0)
+                {
+                    KeepId(id);
+                }
+
                 await answers.WriteAsync(last with { Header = host.Header() }, _end.Token);
             }
         }

@@ -1,109 +1,92 @@
-using System.Buffers;
-using System.Text.Json;
+using System.Text;
 using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Server.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Health;
 
-/// <summary><c>/livez</c> and <c>/readyz</c>.</summary>
-internal sealed class HealthEndpoints(NodeHost host, CommonHeaders common)
+/// <summary><c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the paths, parameters and names of checks that etcd 3.5.30 has. They ignore unknown
+/// parameters: a probe that fails gets a node restarted.</summary>
+internal sealed class HealthEndpoints(NodeHost host, RequestGate gate, CommonHeaders common)
 {
     /// <summary>Probes give up soon, so a node that needs longer than this to confirm a read is not ready.</summary>
     private const int ConfirmTimeoutMs = 1000;
 
-    /// <summary>Answers <c>/livez</c>: the process is running. That is all it checks: a failed node ends its process, and restarting one that is only
-    /// waiting for others would not help.</summary>
-    public ValueTask<Problem?> LiveAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(Live(context, request));
+    /// <summary>A check by its name.</summary>
+    /// <param name="RunAsync">Returns what is wrong, or null.</param>
+    private sealed record Check(string Name, Func<ValueTask<string?>> RunAsync);
 
-    private Problem? Live(HttpContext context, ApiRequest request)
+    /// <summary>The routes: each probe, and each of its checks below it.</summary>
+    public IEnumerable<ApiRoute> Routes(bool servesEtcd)
     {
-        if (ParseVerbose(request.Target, out bool verbose) is { } problem)
-        {
-            return problem;
-        }
+        // The process answers, and that is all. A failed node ends its process, and restarting one that loads or waits for others would not help.
+        Check[] live = [new("serializable_read", () => default)];
+        Check[] ready =
+        [
+            new("running", () => new(gate.IsStopping ? "shutting down" : null)),
+            new("data_corruption", () => new(host.Replica?.Status.Divergence is null ? null : "the state differs from the others'; run kvctl member repair")),
+            new("serializable_read", () => new(CheckState())),
+            new("linearizable_read", CheckReadAsync),
+        ];
 
-        WriteOk(context, verbose, [new HealthCheck("process", IsOk: true, "answers")]);
-        return null;
+        // A learner serves our own API, so it is ready.
+        Check voter = new("non_learner", () => new(host.Members?.IsLearner(host.Id) == false ? null : "this node has no vote"));
+        return
+        [
+            Route("livez", "/livez", live), Route("readyz", "/readyz", ready),
+            .. live.Select(check => Route("livez", $"/livez/{check.Name}", [check])),
+            .. ready.Append(voter).Select(check => Route("readyz", $"/readyz/{check.Name}", [check])),
+            .. servesEtcd ? [new ApiRoute("etcd", "/health", "GET, HEAD", Needs.Nothing, Right.None, HealthAsync) { IsProbe = true }] : Array.Empty<ApiRoute>(),
+        ];
     }
 
-    /// <summary>Answers <c>/readyz</c>: whether the node can serve a linearizable read now.</summary>
-    public async ValueTask<Problem?> ReadyAsync(HttpContext context, ApiRequest request, bool isStopping)
+    private ApiRoute Route(string name, string path, Check[] checks)
+        => new(name, path, "GET, HEAD", Needs.Nothing, Right.None, (context, _) => ProbeAsync(context, checks)) { IsProbe = true };
+
+    private async ValueTask<Problem?> ProbeAsync(HttpContext context, Check[] checks)
     {
-        if (ParseVerbose(request.Target, out bool verbose) is { } problem)
+        IQueryCollection query = context.Request.Query;
+        bool isVerbose = query.TryGetValue("verbose", out var verbose) && verbose != "false";
+        StringBuilder report = new();
+        foreach (Check check in checks.Where(check => !query["exclude"].Contains(check.Name)))
         {
-            return problem;
-        }
-
-        List<HealthCheck> checks = [new HealthCheck("running", !isStopping, isStopping ? "shutting down" : "not shutting down")];
-        if (host.Replica is not { } replica)
-        {
-            checks.Add(new HealthCheck("formed", IsOk: false, host.PhaseDetail));
-        }
-        else
-        {
-            checks.Add(new HealthCheck("formed", IsOk: true, "the cluster is formed"));
-            checks.Add(StateOf(replica.Status));
-            NodeId leader = replica.Status.Leader;
-            checks.Add(new HealthCheck("leader", !leader.IsNone, leader.IsNone ? "no leader is known" : common.LeaderName ?? $"member {leader}"));
-            RefusalReason refusal = await replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs);
-            checks.Add(new HealthCheck("linearizable-read", refusal == RefusalReason.None, Outcomes.OfRead(refusal)?.Detail ?? "confirmed"));
-        }
-
-        if (checks.Find(check => !check.IsOk) is { } failed)
-        {
-            return new Problem(ProblemType.NotReady, $"{failed.Name}: {failed.Detail}") { Checks = verbose ? checks : null };
-        }
-
-        WriteOk(context, verbose, checks);
-        return null;
-    }
-
-    private static HealthCheck StateOf(NodeStatus status) => status switch
-    {
-        { Divergence: not null } => new HealthCheck("state", IsOk: false, "quarantined: the state differs from the others'; run kvctl member repair"),
-        { Loading: { } loading }
-            => new HealthCheck("state", IsOk: false,
-            FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB")),
-        _ => new HealthCheck("state", IsOk: true, "not known to differ from the others'"),
-    };
-
-    private static Problem? ParseVerbose(RequestTarget target, out bool verbose)
-    {
-        verbose = false;
-        QueryReader query = new(target.Query);
-        while (query.Next())
-        {
-            if (query.Name is not "verbose")
+            string? fault = await check.RunAsync();
+            if (fault is not null && !isVerbose)
             {
-                return KvParameterNames.Unknown(query.Name);
+                return new Problem(ProblemType.NotReady, $"{check.Name}: {fault}");
             }
 
-            verbose = query.Value is not "false";
+            report.Append(!isVerbose ? "" : fault is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {fault}\n");
+            context.Response.StatusCode = fault is null ? context.Response.StatusCode : StatusCodes.Status503ServiceUnavailable;
         }
 
+        report.Append(context.Response.StatusCode == StatusCodes.Status200OK ? "ok\n" : "");
+        common.Apply(context.Response);
+        WholeBody.Write(context.Response, "text/plain", Encoding.UTF8.GetBytes(report.ToString()));
         return null;
     }
 
-    private void WriteOk(HttpContext context, bool verbose, IReadOnlyList<HealthCheck> checks)
+    private async ValueTask<Problem?> HealthAsync(HttpContext context, ApiRequest request)
     {
-        HttpResponse response = context.Response;
-        common.Apply(response);
-        ArrayBufferWriter<byte> body = new();
-        if (verbose)
+        IQueryCollection query = context.Request.Query;
+        string? fault = host.Replica is not { } replica ? host.PhaseDetail
+            : Alarms.Of(replica).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm ? $"ALARM {alarm}"
+            : query["serializable"] == "true" ? null
+            : replica.Status.Leader.IsNone ? "RAFT NO LEADER"
+            : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : null;
+        context.Response.StatusCode = fault is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        WholeBody.WriteJson(context.Response, json =>
         {
-            using Utf8JsonWriter json = new(body);
-            json.WriteStartObject();
-            HealthCheck.Write(json, checks);
-            json.WriteEndObject();
-        }
-        else
-        {
-            body.Write("ok\n"u8);
-        }
-
-        WholeBody.Write(response, verbose ? MediaTypes.Json : "text/plain", body.WrittenSpan);
+            json.WriteString("health"u8, fault is null ? "true"u8 : "false"u8);
+            json.WriteString("reason"u8, fault ?? "");
+        });
+        return null;
     }
+
+    private string? CheckState() => host.Replica is not { } replica ? host.PhaseDetail : replica.Status.Loading is { } loading
+        ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB") : null;
+
+    private async ValueTask<string?> CheckReadAsync() => host.Replica is not { } replica
+        ? host.PhaseDetail : Outcomes.OfRead(await replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs))?.Detail;
 }

@@ -25,6 +25,11 @@ internal static class Http2Detection
         {
             ReadResult read = input.TryRead(out ReadResult present) ? present : await ReadAsync(connection, patience);
             bool? isHttp2 = read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
+            if (isHttp2 == false)
+            {
+                Http10Requests.AllowMissingLength(read.Buffer.First);
+            }
+
             input.AdvanceTo(read.Buffer.Start, isHttp2 is null ? read.Buffer.End : read.Buffer.Start);
             if (isHttp2 is { } known)
             {
@@ -38,6 +43,10 @@ internal static class Http2Detection
             }
         }
     }
+
+    /// <summary>Whether a connection uses HTTP/2, with or without TLS.</summary>
+    public static bool IsHttp2(ConnectionContext connection)
+        => connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8);
 
     /// <summary>Whether a request came over real TLS.</summary>
     public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or Http2OverTls);

@@ -3,7 +3,6 @@ using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
-using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftStore.Server.Limits;
 
 namespace RaftStore.Server.Hosting;
@@ -32,7 +31,7 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <param name="maxStreams">How many streams it may have open.</param>
     public static void Attach(ConnectionContext connection, int maxStreams, ILogger log)
     {
-        if (connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8))
+        if (Http2Detection.IsHttp2(connection))
         {
             FrameBudget budget = new(maxStreams);
             connection.Transport = new Http2Input(connection, connection.Transport, connection.Features.GetRequiredFeature<ClientOutput>(), budget, log);

@@ -1,8 +1,6 @@
 using System.Text;
-using System.Threading.RateLimiting;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Console;
@@ -21,7 +19,7 @@ namespace RaftStore.Server.Hosting;
 /// <summary>Builds the process: web server with its limits, log, API and node.</summary>
 internal static class ServerApp
 {
-    /// <summary>The longest request line. A key of 4,096 bytes takes 12 KiB if every byte is percent-encoded.</summary>
+    /// <summary>The longest request line. It has room for any key of 10 KiB; longer ones may need a transaction.</summary>
     private const int RequestLineBytesMax = 32 << 10;
 
     private const int RequestHeaderBytesMax = 32 << 10;
@@ -36,17 +34,10 @@ internal static class ServerApp
     /// <summary>A process with little memory reads ahead so little that this many connections with unfinished requests fill a sixteenth of it.</summary>
     private const int UnfinishedRequests = 2000;
 
-    /// <summary>What an open HTTP/2 stream costs. The streams of one connection may take a 64th of the memory.</summary>
-    private const int StreamBytes = 8 << 10;
-
     /// <summary>Room for a key, and for what surrounds a value, in a gRPC message.</summary>
-    private const int MessageRoomBytes = 64 << 10;
-
-    /// <summary>What a connection with an unfinished request costs. All connections may take an eighth of the memory.</summary>
-    private const int ConnectionBytes = 24 << 10;
+    private const int MessageRoomBytes = 2 * KvCommand.KeyBytesMax;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>If a body or an answer is transferred more slowly than this, the server aborts it after a grace period.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 1024, gracePeriod: TimeSpan.FromSeconds(5));
@@ -71,7 +62,7 @@ internal static class ServerApp
             sockets.MaxReadBufferSize = ReadAheadBytesFor(settings.MaxMemoryBytes);
             sockets.UnsafePreferInlineScheduling = true;
         });
-        builder.WebHost.UseUrls([.. settings.Listen]);
+        builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton(exit);
         builder.Services.AddSingleton<IHostLifetime, SignalLifetime>();
@@ -79,7 +70,9 @@ internal static class ServerApp
             services => new NodeHost(settings, services.GetRequiredService<ILoggerFactory>(), exit.Now,
             services.GetRequiredService<IHostApplicationLifetime>().StopApplication));
         builder.Services.AddSingleton(new BodyReader(settings));
+        builder.Services.AddSingleton<NodeReadiness>();
         builder.Services.AddSingleton<ClientLimits>();
+        builder.Services.AddSingleton<ClientConnections>();
         builder.Services.AddSingleton<Permissions>();
         builder.Services.AddSingleton<Passwords>();
         builder.Services.AddSingleton<Authenticator>();
@@ -95,11 +88,10 @@ internal static class ServerApp
         builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
         builder.Services.AddSingleton<HttpApi>();
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = KvCommand.ValueBytesMax + MessageRoomBytes);
-
-        // Our limits count the bytes that arrive, and a compressed message can grow a thousandfold.
-        builder.Services.PostConfigure<GrpcServiceOptions>(grpc => grpc.CompressionProviders.Clear());
+        builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<StoreService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
         builder.Services.AddHostedService<NodeHostService>();
         builder.Services.AddHostedService(services => services.GetRequiredService<NodeQuota>());
+        builder.Services.AddHostedService(services => services.GetRequiredService<NodeReadiness>());
 
         // By then every request has its outcome. What is left are clients that do not finish sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
@@ -113,12 +105,6 @@ internal static class ServerApp
     }
 
     private static long ReadAheadBytesFor(long memoryBytes) => Math.Clamp(memoryBytes / 16 / UnfinishedRequests, ReadAheadBytesMin, ReadAheadBytesMax);
-
-    private static int ConnectionsMaxFor(long memoryBytes, ServerSettings settings) =>
-        (int)Math.Min(settings.ConnectionsMax, memoryBytes / 8 / ConnectionBytes);
-
-    /// <summary>The most requests at once on an HTTP/2 connection. A client shares one connection between all its requests.</summary>
-    private static int MaxStreamsFor(long memoryBytes) => (int)Math.Clamp(memoryBytes / 64 / StreamBytes, 512, 16 << 10);
 
     private static void ConfigureLogging(WebApplicationBuilder builder)
     {
@@ -154,57 +140,21 @@ internal static class ServerApp
 
     private static void ConfigureKestrel(KestrelServerOptions kestrel, ServerSettings settings)
     {
-        NodeHost host = kestrel.ApplicationServices.GetRequiredService<NodeHost>();
-        TlsFiles? certificates = host.ClientCertificates;
-        ILogger log = kestrel.ApplicationServices.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Http");
+        ClientConnections connections = kestrel.ApplicationServices.GetRequiredService<ClientConnections>();
         kestrel.AddServerHeader = false;
         kestrel.AllowResponseHeaderCompression = false;
         kestrel.AllowAlternateSchemes = true;
         kestrel.RequestHeaderEncodingSelector = static name => name == HeaderNames.ContentLength ? Digits : name == ":authority" ? Authority : null!;
-        long memoryBytes = settings.MaxMemoryBytes;
-        ClientLimits clients = kestrel.ApplicationServices.GetRequiredService<ClientLimits>();
-        UnreadAnswers unread = new(UnreadAnswers.PlacesMaxFor(memoryBytes));
-
-        // Kestrel's own limit counts each address of --listen separately, but they all share the memory and the open files.
-        ConcurrencyLimiter connections = new(new ConcurrencyLimiterOptions
-        {
-            PermitLimit = OpenFiles.ConnectionsMax(ConnectionsMaxFor(memoryBytes, settings), OpenFiles.Count(), OpenFiles.Limits()),
-        });
-        kestrel.ConfigureEndpointDefaults(endpoint =>
-        {
-            endpoint.Protocols = HttpProtocols.Http1AndHttp2;
-            endpoint.Use(next => async connection =>
-            {
-                RateLimitLease room = connections.AttemptAcquire();
-                using ConnectionPlace place = new(room, room.IsAcquired ? ClientOutput.Attach(connection, unread, clients, host.Clients) : null);
-                if (place.IsGranted)
-                {
-                    using OpeningConnection opening = new(connection);
-                    await (certificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
-                    await next(connection);
-                }
-            });
-            if (certificates is not null)
-            {
-                new ClientTls(certificates, settings).AddTo(endpoint);
-            }
-
-            endpoint.Use(next => connection =>
-            {
-                connection.Features.GetRequiredFeature<OpeningConnection>().Dispose();
-                Http2Input.Attach(connection, MaxStreamsFor(memoryBytes), log);
-                return next(connection);
-            });
-        });
+        kestrel.ConfigureEndpointDefaults(connections.Configure);
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;
-        limits.Http2.MaxStreamsPerConnection = MaxStreamsFor(memoryBytes);
+        limits.Http2.MaxStreamsPerConnection = connections.MaxStreams;
         limits.MaxRequestBodySize = settings.ValueBytesMax;
         limits.MaxRequestLineSize = RequestLineBytesMax;
         limits.MaxRequestHeadersTotalSize = RequestHeaderBytesMax;
         limits.MaxRequestHeaderCount = RequestHeadersMax;
         limits.RequestHeadersTimeout = HeadersTimeout;
-        limits.KeepAliveTimeout = KeepAliveTimeout;
+        limits.KeepAliveTimeout = ClientConnections.KeepAliveTimeout;
         limits.MinRequestBodyDataRate = SlowestRate;
         limits.MinResponseDataRate = SlowestRate;
     }

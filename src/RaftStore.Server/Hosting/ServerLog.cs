@@ -31,4 +31,15 @@ internal static partial class ServerLog
     [LoggerMessage(1101, LogLevel.Warning,
         "Closed the HTTP/2 connection from {Client}: it sent over {Limit} useless frames in a second. If it is your client, use longer deadlines")]
     public static partial void Flood(ILogger logger, EndPoint? client, int limit);
+
+    [LoggerMessage(1102, LogLevel.Warning,
+        "The limit of {Limit} connections is reached ({Source}), and {Address} holds {Held}. Connections are closed, {Closed} so far. "
+        + "Make that client reuse its connections, or raise the limit")]
+    public static partial void ConnectionLimit(ILogger logger, int limit, string source, IPAddress address, int held, long closed);
+
+    [LoggerMessage(1006, LogLevel.Information, "SIGHUP: reading the certificates again")]
+    public static partial void Reloading(ILogger logger);
+
+    [LoggerMessage(1007, LogLevel.Warning, "Cannot notify the service manager at NOTIFY_SOCKET={Socket}: {Why}")]
+    public static partial void NotifyFailed(ILogger logger, string socket, string why);
 }

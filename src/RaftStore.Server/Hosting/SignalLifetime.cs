@@ -1,9 +1,12 @@
 using System.Runtime.InteropServices;
+using RaftStore.Server.Security;
+using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Hosting;
 
-/// <summary>Stops the process cleanly on the first SIGTERM or SIGINT, and ends it at once on the second.</summary>
-internal sealed class SignalLifetime(IHostApplicationLifetime lifetime, ImmediateExit exit) : IHostLifetime, IDisposable
+/// <summary>Stops the process cleanly on the first SIGTERM or SIGINT, and ends it at once on the second. SIGHUP reloads the certificates.</summary>
+internal sealed class SignalLifetime(IHostApplicationLifetime lifetime, NodeHost host, ImmediateExit exit, ILogger<SignalLifetime> log)
+    : IHostLifetime, IDisposable
 {
     /// <summary>What a shell reports for a process ended by SIGTERM.</summary>
     private const int SecondSignalExitCode = 128 + 15;
@@ -16,6 +19,7 @@ internal sealed class SignalLifetime(IHostApplicationLifetime lifetime, Immediat
     {
         _registrations.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal));
         _registrations.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal));
+        _registrations.Add(PosixSignalRegistration.Create(PosixSignal.SIGHUP, OnHangup));
         return Task.CompletedTask;
     }
 
@@ -31,6 +35,16 @@ internal sealed class SignalLifetime(IHostApplicationLifetime lifetime, Immediat
         }
 
         _registrations.Clear();
+    }
+
+    private void OnHangup(PosixSignalContext context)
+    {
+        context.Cancel = true;
+        ServerLog.Reloading(log);
+        foreach (TlsFiles files in host.Certificates)
+        {
+            files.Look();
+        }
     }
 
     private void OnSignal(PosixSignalContext context)

@@ -17,6 +17,9 @@ internal readonly struct ApiRequest(RequestTarget target, ApiRoute route, Caller
     /// <summary>The route that it matched.</summary>
     public ApiRoute Route { get; } = route;
 
+    /// <summary>Who sent it.</summary>
+    public Caller Caller => caller;
+
     /// <summary>The permission that it needs: that of its route, unless the handler asks for more.</summary>
     public Right Right { get; init; } = route.Right;
 

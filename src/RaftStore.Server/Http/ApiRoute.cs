@@ -43,7 +43,17 @@ internal sealed record ApiRoute(string Name, string Path, string Methods, Needs 
     public bool IsWhole { get; } = !Path.Contains('{');
 
     /// <summary>True for health checks and the like, which are exempt from the rate limit.</summary>
-    public bool IsUnlimited { get; init; }
+    public bool IsUnlimited { get => field || IsProbe; init; }
+
+    /// <summary>True for health, metrics and the version. They have no data, and machines call them by any host name.</summary>
+    public bool IsProbe { get; init; }
+
+    /// <summary>True for a method of etcd's API. Its clients do not repeat a refused write, so it waits for a node that starts, and is served by one
+    /// that stops.</summary>
+    public bool IsEtcd { get; init; }
+
+    /// <summary>True if its handler also gets those who are not logged in, and refuses them itself (<see cref="Caller.Refusal"/>).</summary>
+    public bool AdmitsStrangers { get; init; }
 
     /// <summary>True if answering is so quick that it may run on a thread that others wait for.</summary>
     public bool IsShort { get; init; }

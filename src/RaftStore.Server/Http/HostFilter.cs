@@ -1,20 +1,21 @@
 using System.Collections.Frozen;
 using System.Net;
+using RaftStore.Server.Hosting;
 using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Http;
 
-/// <summary>Accepts only requests whose <c>Host</c> header names this server. This stops web pages that make a browser reach a loopback address under
-/// a foreign name (DNS rebinding). Ports do not matter.</summary>
+/// <summary>Stops DNS rebinding: a web page that makes a browser reach this node under the page's own name. That needs a foreign name, and HTTP/1.1 without
+/// TLS: browsers speak HTTP/2 only with TLS, where the certificate stops it. Ports do not matter.</summary>
 internal sealed class HostFilter
 {
     private readonly FrozenSet<string>.AlternateLookup<ReadOnlySpan<char>> _hosts;
     private readonly bool _allowsAny;
 
-    /// <summary>Allows loopback names, the hosts of <c>--listen</c> and <c>--advertise</c>, and <c>--allowed-hosts</c>.</summary>
+    /// <summary>Allows <c>localhost</c>, the hosts of <c>--listen</c> and <c>--advertise</c>, and <c>--allowed-hosts</c>.</summary>
     public HostFilter(ServerSettings settings)
     {
-        HashSet<string> hosts = new(StringComparer.OrdinalIgnoreCase) { "localhost", "127.0.0.1", "::1" };
+        HashSet<string> hosts = new(StringComparer.OrdinalIgnoreCase) { "localhost" };
         foreach (string url in settings.Listen.Append(settings.Advertise))
         {
             if (ClientUrl.TryParse(url, out ClientUrl address) && address.Endpoint is { IsEveryAddress: false } endpoint)
@@ -32,16 +33,15 @@ internal sealed class HostFilter
         _hosts = hosts.ToFrozenSet(StringComparer.OrdinalIgnoreCase).GetAlternateLookup<ReadOnlySpan<char>>();
     }
 
-    /// <summary>True if requests with this header are accepted.</summary>
+    /// <summary>True if a request may be served.</summary>
+    public bool Allows(HttpContext context) =>
+        HttpProtocol.IsHttp2(context.Request.Protocol) || Allows(context.Request.Headers.Host) || Http2Detection.IsTls(context);
+
+    /// <summary>True if this header is none, an IP address, or one of this node's names.</summary>
     public bool Allows(string? header)
     {
-        if (_allowsAny)
-        {
-            return true;
-        }
-
         ReadOnlySpan<char> host = WithoutPort(header);
-        return !host.IsEmpty && (_hosts.Contains(host) || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address)));
+        return _allowsAny || string.IsNullOrEmpty(header) || _hosts.Contains(host) || IPAddress.IsValid(host);
     }
 
     private static ReadOnlySpan<char> WithoutPort(ReadOnlySpan<char> header)

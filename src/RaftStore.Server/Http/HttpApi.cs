@@ -1,5 +1,6 @@
 using RaftStore.Server.Etcd;
 using RaftStore.Server.Health;
+using RaftStore.Server.Hosting;
 using RaftStore.Server.Http.Auth;
 using RaftStore.Server.Http.Leases;
 using RaftStore.Server.Http.Locks;
@@ -30,13 +31,14 @@ internal sealed class HttpApi : IDisposable
     private readonly MetricsEndpoint _metricsEndpoint;
     private readonly AccessControl _access;
     private readonly RouteTable _routes;
+    private readonly RouteTable? _metricsRoutes;
     private readonly FailedRequests _failures;
 
     /// <summary>Serves the node that <paramref name="host"/> runs.</summary>
     /// <param name="etcd">The other API, with routes of its own.</param>
     /// <param name="bodies">Reads the bodies of all requests.</param>
     public HttpApi(NodeHost host, StoreService store, MemberService membership, AuthService auth, BackupService backups, AccessControl access, EtcdApi etcd,
-        BodyReader bodies, ServerSettings settings, ILoggerFactory loggers)
+        BodyReader bodies, ClientConnections connections, ServerSettings settings, ILoggerFactory loggers)
     {
         _access = access;
         _common = new CommonHeaders(host, settings.Name);
@@ -54,7 +56,6 @@ internal sealed class HttpApi : IDisposable
         LeaseEndpoints leases = new(store, bodies, _common);
         _locks = new LockService(host, store);
         LockEndpoints locks = new(_locks, bodies, _common);
-        HealthEndpoints health = new(host, _common);
         FaultsEndpoint faults = new(host, bodies, _common);
         ApiRoute[] rows =
         [
@@ -90,15 +91,14 @@ internal sealed class HttpApi : IDisposable
             .. new AuthEndpoints(auth, bodies, _common).Routes,
             new ApiRoute("faults", "/v1/faults", "GET, HEAD, POST, DELETE", Needs.Nothing, Right.Faults, faults.HandleAsync),
             new ApiRoute("welcome", "/", Reading, Needs.Nothing, Right.Known, new WelcomeEndpoint(_common, settings.Name).GetAsync) { IsUnlimited = true },
-            new ApiRoute("livez", "/livez", Reading, Needs.Nothing, Right.None, health.LiveAsync) { IsUnlimited = true },
-            new ApiRoute("readyz", "/readyz", Reading, Needs.Nothing, Right.None,
-                (context, request) => health.ReadyAsync(context, request, _gate.IsStopping)) { IsUnlimited = true },
-            new ApiRoute("metrics", "/metrics", Reading, Needs.Nothing, Right.Metrics, WriteMetrics) { IsUnlimited = true },
+            .. new HealthEndpoints(host, _gate, _common).Routes(settings.ServesEtcd),
+            new ApiRoute("metrics", "/metrics", Reading, Needs.Nothing, Right.Metrics, WriteMetrics) { IsProbe = true },
             .. etcd.Routes,
         ];
         _routes = new RouteTable(rows, new ApiRoute("other", "", "", Needs.Nothing, Right.None, RefuseUnknown) { IsUnlimited = true });
+        _metricsRoutes = settings.MetricsListen.IsEmpty ? null : _routes.ForMetrics();
         _metrics = new HttpMetrics([.. _routes.All]);
-        _metricsEndpoint = new MetricsEndpoint(host, _metrics, access, _common, settings, memory);
+        _metricsEndpoint = new MetricsEndpoint(host, _metrics, access, connections.Limiter, _common, settings, memory);
     }
 
     /// <summary>All routes. To add one, add a row here and a file that answers it.</summary>
@@ -109,7 +109,7 @@ internal sealed class HttpApi : IDisposable
     public RequestDelegate Before(RequestDelegate next) => new RequestPipeline(
         async (context, request) =>
         {
-            _etcd.Begin(context, request.Route);
+            _etcd.Begin(context, request);
             await next(context);
             return null;
         },
@@ -118,7 +118,8 @@ internal sealed class HttpApi : IDisposable
         _access,
         _redirect,
         _metrics,
-        _failures).InvokeAsync;
+        _failures)
+    { MetricsRoutes = _metricsRoutes }.InvokeAsync;
 
     /// <summary>From now on requests for data get 503, because the process is about to end.</summary>
     public void BeginStopping()

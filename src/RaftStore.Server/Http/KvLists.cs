@@ -44,7 +44,6 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
             }
 
             terms = terms with { Revision = cursor.Revision, Continues = true };
-            range = cursor.Rest(range, request.Reverse);
         }
 
         using ReadOutcome read = await store.ReadAsync(request.Call, terms with { ReadsKeys = true });
@@ -53,6 +52,7 @@ internal sealed class KvLists(StoreService store, CommonHeaders common)
             return refused;
         }
 
+        range = request.Cursor is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, request.Reverse);
         long revision = terms.Revision ?? read.View!.Revision;
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)

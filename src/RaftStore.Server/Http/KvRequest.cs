@@ -101,7 +101,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = n
     {
         if (encodedLength > _key.Length)
         {
-            _key = new byte[KvCommand.KeyBytesMax];
+            _key = new byte[Math.Min(encodedLength, KvCommand.KeyBytesMax)];
         }
 
         return _key;
@@ -121,7 +121,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = n
     public void Reset()
     {
         Value.Dispose();
-        _keyLength = 0;
+        (_key, _keyLength) = (_key.Length > ShortKeyBytes ? new byte[ShortKeyBytes] : _key, 0);
         Received = default;
         Given = KvParameters.None;
         Prefix = null;

@@ -93,7 +93,7 @@ internal static class KvRequestParser
             return TakeKey(keyDecoding, keyLength, $"'{name}'", into);
         }
 
-        byte[] buffer = new byte[KvCommand.KeyBytesMax];
+        byte[] buffer = new byte[Math.Min(value.Length, KvCommand.KeyBytesMax)];
         KeyDecoding decoding = Decode(value, isBase64, buffer, out int length);
         if (decoding != KeyDecoding.Done)
         {

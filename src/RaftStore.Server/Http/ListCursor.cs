@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
+using System.IO.Hashing;
 using System.Security.Cryptography;
 using RaftStore.Kv;
 using RaftStore.Raft;
@@ -14,7 +15,7 @@ namespace RaftStore.Server.Http;
 ///  0  u8   version, 1
 ///  1  i64  revision of the list's first page
 ///  9  u64  digest of the query that the cursor belongs to
-/// 17  the last key given out
+/// 17  the last key given out; of a longer one than 4,096 bytes only those, and its XXH128, so that the cursor fits into a URL
 ///  n  u32  CRC-32C of everything before it
 /// </code>
 /// The checksum catches accidents only: a client that forges a cursor reads nothing that it could not read anyway.
@@ -24,7 +25,9 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     private const byte Version = 1;
     private const int HeadBytes = 17;
     private const int ChecksumBytes = 4;
-    private const int TextLengthMax = (HeadBytes + KvCommand.KeyBytesMax + ChecksumBytes + 2) / 3 * 4;
+    private const int WholeKeyBytes = 4096;
+    private const int MaxKeyBytes = WholeKeyBytes + 16;
+    private const int TextLengthMax = (HeadBytes + MaxKeyBytes + ChecksumBytes + 2) / 3 * 4;
 
     /// <summary>A digest of the query that a cursor belongs to: range, direction, and whether values are included.</summary>
     public static ulong Digest(KeyRange range, bool reverse, bool keysOnly)
@@ -47,11 +50,12 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     /// <summary>Writes the cursor as text.</summary>
     public string Encode()
     {
-        byte[] bytes = new byte[HeadBytes + LastKey.Length + ChecksumBytes];
+        ReadOnlySpan<byte> key = Shorten(LastKey.Span);
+        byte[] bytes = new byte[HeadBytes + key.Length + ChecksumBytes];
         bytes[0] = Version;
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), Revision);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(9), QueryDigest);
-        LastKey.Span.CopyTo(bytes.AsSpan(HeadBytes));
+        key.CopyTo(bytes.AsSpan(HeadBytes));
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(bytes.Length - ChecksumBytes), Crc32C.Compute(bytes.AsSpan(0, bytes.Length - ChecksumBytes)));
         return Base64Url.EncodeToString(bytes);
     }
@@ -61,7 +65,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     public static Problem? TryDecode(string text, ulong queryDigest, out ListCursor cursor)
     {
         cursor = default;
-        byte[] bytes = new byte[HeadBytes + KvCommand.KeyBytesMax + ChecksumBytes];
+        byte[] bytes = new byte[HeadBytes + MaxKeyBytes + ChecksumBytes];
         if (text.Length > TextLengthMax
             || KeyCodec.DecodeBase64(text, bytes, out int length) != KeyDecoding.Done
             || length <= HeadBytes + ChecksumBytes
@@ -81,6 +85,20 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
                 "The cursor belongs to another query. Keep bounds, reverse and keys_only as they were, or start again without it.");
     }
 
+    /// <summary>This cursor with the whole of its last key.</summary>
+    /// <param name="range">The keys of the list.</param>
+    public ListCursor Resolve(KvReader reader, KeyRange range)
+    {
+        if (LastKey.Length <= WholeKeyBytes)
+        {
+            return this;
+        }
+
+        (ReadOnlyMemory<byte> shortened, KeyRange alike) = (LastKey, KeyRange.Prefix(LastKey[..WholeKeyBytes]));
+        IEnumerable<KvItem> items = reader.Read(new RangeQuery(range.Contains(alike) ? alike : range) { Revision = Revision, KeysOnly = true }).Items();
+        return this with { LastKey = items.Select(item => item.Key).FirstOrDefault(key => Shorten(key.Span).SequenceEqual(shortened.Span), shortened) };
+    }
+
     /// <summary>The part of the range after the cursor.</summary>
     public KeyRange Rest(KeyRange range, bool reverse)
     {
@@ -94,4 +112,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         LastKey.Span.CopyTo(next);
         return range with { Start = next };
     }
+
+    private static ReadOnlySpan<byte> Shorten(ReadOnlySpan<byte> key)
+        => key.Length <= WholeKeyBytes ? key : (byte[])[.. key[..WholeKeyBytes], .. XxHash128.Hash(key)];
 }

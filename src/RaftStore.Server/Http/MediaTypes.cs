@@ -11,6 +11,13 @@ internal static class MediaTypes
     /// <summary>A stream of items, one per line.</summary>
     public const string Ndjson = "application/x-ndjson";
 
+    /// <summary>Sets the headers of a response whose parts must reach the client at once. nginx buffers all others.</summary>
+    public static void BeginStream(this HttpResponse response, string mediaType)
+    {
+        response.ContentType = mediaType;
+        response.Headers["X-Accel-Buffering"] = "no";
+    }
+
     /// <summary>True if a <c>Content-Type</c> is JSON, with any parameters.</summary>
     public static bool IsJson(string? contentType)
     {

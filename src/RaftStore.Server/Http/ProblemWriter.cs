@@ -82,11 +82,6 @@ internal static class ProblemWriter
             json.WriteString("owner"u8, problem.Owner);
         }
 
-        if (problem.Checks is not null)
-        {
-            Health.HealthCheck.Write(json, problem.Checks);
-        }
-
         json.WriteEndObject();
         json.Flush();
         return buffer.WrittenSpan.ToArray();

@@ -11,13 +11,15 @@ namespace RaftStore.Server.Http;
 /// <summary>Checks every request, of every API, before its handler sees it: right host and cluster, well-formed, and a node that can answer now.</summary>
 internal sealed class RequestGate(NodeHost host, ServerSettings settings, CommonHeaders common)
 {
+    private const int PollIntervalMs = 10;
+
     private readonly HostFilter _hosts = new(settings);
     private volatile bool _isStopping;
 
     /// <summary>True once the process is shutting down.</summary>
     public bool IsStopping => _isStopping;
 
-    /// <summary>From now on only routes that need no data are served.</summary>
+    /// <summary>From now on our own API serves only routes that need no data.</summary>
     public void BeginStopping() => _isStopping = true;
 
     /// <summary>Checks a request.</summary>
@@ -33,15 +35,32 @@ internal sealed class RequestGate(NodeHost host, ServerSettings settings, Common
             context.Response.Headers.Connection = "close";
         }
 
-        return CheckRequest(context, target) ?? CheckNode(route) ?? CheckMethod(context.Request.Method, route);
+        return CheckRequest(context, target, route) ?? CheckNode(route) ?? CheckMethod(context.Request.Method, route);
     }
 
-    private Problem? CheckRequest(HttpContext context, RequestTarget target)
+    /// <summary>True if a refused request should wait for <see cref="WaitForStateAsync"/>.</summary>
+    public static bool MayWait(ApiRoute route, Problem problem) =>
+        route is { IsEtcd: true, Needs: Needs.State } && (problem.Type == ProblemType.Forming || problem.Type == ProblemType.NotCaughtUp);
+
+    /// <summary>Waits until the node has started, or has loaded its snapshot, but not longer than the request timeout.</summary>
+    /// <returns>Null if the request may be served now, or the error to answer with.</returns>
+    public async ValueTask<Problem?> WaitForStateAsync(HttpContext context, ApiRoute route)
     {
-        if (!_hosts.Allows(context.Request.Headers.Host))
+        long endMs = host.Clock.NowMs + settings.RequestTimeoutMs;
+        while (CheckNode(route) is { } problem && MayWait(route, problem) && !_isStopping && host.Clock.NowMs < endMs)
+        {
+            await Task.Delay(PollIntervalMs, context.RequestAborted);
+        }
+
+        return CheckNode(route) ?? CheckMethod(context.Request.Method, route);
+    }
+
+    private Problem? CheckRequest(HttpContext context, RequestTarget target, ApiRoute route)
+    {
+        if (!route.IsProbe && !_hosts.Allows(context))
         {
             return new Problem(ProblemType.HostNotAllowed,
-                "This node does not serve the host in the Host header. Use the host of --listen or --advertise, or add yours to --allowed-hosts.");
+                "This node does not know the name in the Host header. Add it to --allowed-hosts, or use TLS or an IP address.");
         }
 
         if (context.Request.Headers.TryGetValue(CommonHeaders.ClusterHeader, out StringValues meant) && common.ClusterText is { } own && meant != own)
@@ -76,7 +95,7 @@ internal sealed class RequestGate(NodeHost host, ServerSettings settings, Common
         NodeStatus status = replica.Status;
         return route.Needs == Needs.State && status.Divergence is not null ? Outcomes.Diverged()
             : route.Needs == Needs.State && status.Loading is not null ? Outcomes.Loading()
-            : route.Needs >= Needs.Running && _isStopping ? Outcomes.ShuttingDown()
+            : route.Needs >= Needs.Running && _isStopping && !route.IsEtcd ? Outcomes.ShuttingDown()
             : null;
     }
 

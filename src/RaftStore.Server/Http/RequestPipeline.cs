@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Kv;
+using RaftStore.Server.Hosting;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Metrics;
 using RaftStore.Server.Security;
@@ -42,12 +43,16 @@ internal sealed class RequestPipeline
         _passOn = next;
     }
 
+    /// <summary>The routes of <c>--metrics-listen</c>; null if there is no such address.</summary>
+    public RouteTable? MetricsRoutes { get; init; }
+
     /// <summary>Answers one request.</summary>
     public async Task InvokeAsync(HttpContext context)
     {
         long startedTicks = Stopwatch.GetTimestamp();
         RequestTarget target = RequestTarget.Parse(context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget);
-        ApiRoute route = _routes.Find(target.Path);
+        ApiRoute route = (MetricsRoutes is not null && ClientConnections.IsForMetrics(context) ? MetricsRoutes : _routes).Find(target.Path);
+        using ConnectionLimiter.Usage usage = new(context);
         AuditEntry? audit = null;
         Problem? problem = null;
         LongRunningRequests? longRunning = null;
@@ -61,6 +66,7 @@ internal sealed class RequestPipeline
             }
 
             problem = _gate.Check(context, target, route);
+            problem = problem is not null && RequestGate.MayWait(route, problem) ? await _gate.WaitForStateAsync(context, route) : problem;
             if (problem is null)
             {
                 Visitor visitor = await _access.AdmitAsync(context, target, route);

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Http;
 
@@ -17,6 +18,11 @@ internal sealed class RouteTable(IReadOnlyList<ApiRoute> rows, ApiRoute elsewher
 
     /// <summary>The routes, and what answers requests for any other path.</summary>
     public IEnumerable<ApiRoute> All => rows.Append(elsewhere);
+
+    /// <summary>Only health and metrics, for everybody.</summary>
+    public RouteTable ForMetrics() => new(
+        [.. rows.Where(route => route is { IsProbe: true, Path: not "/version" }).Select(route => route with { Right = Right.None })],
+        elsewhere with { Handle = (_, _) => new(new Problem(ProblemType.NotFound, "This address serves only /metrics, /livez, /readyz and /health.")) });
 
     /// <summary>The route for a path.</summary>
     public ApiRoute Find(ReadOnlySpan<char> path)

@@ -14,6 +14,9 @@ namespace RaftStore.Server.Joining;
 /// Afterwards it keeps answering founders, and finds members that have moved.</summary>
 internal sealed class Admission : IDisposable
 {
+    /// <summary>How often an empty founder asks a formed cluster whether it is expected there, and how long it waits for an answer, in milliseconds.</summary>
+    private const int InquiryIntervalMs = 1000;
+
     private readonly ServerSettings _settings;
     private readonly DataDirectory _directory;
     private readonly NodeIdentity? _identity;
@@ -29,6 +32,7 @@ internal sealed class Admission : IDisposable
     private readonly DiscoveryExchange? _discovery;
     private FormationExchange? _formation;
     private JoinExchange? _join;
+    private PeerTransport? _transport;
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
@@ -59,7 +63,7 @@ internal sealed class Admission : IDisposable
         {
             IHostResolver resolver = target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
             search = new FounderSearch(settings.Name, settings.PeerAdvertise, life, settings.BootstrapExpect);
-            _discovery = new DiscoveryExchange(target, resolver, _self, search, network);
+            _discovery = new DiscoveryExchange(target, resolver, _self, search, network) { Unserved = UnservedAddresses.Of(settings.PeerListen) };
         }
 
         NodeSighting self = new()
@@ -68,12 +72,12 @@ internal sealed class Admission : IDisposable
             Stage = NodeStage.Unknown,
             Life = life,
             PeerAddress = _self.PeerAddress,
-            ClientAddress = _self.ClientAddress
+            ClientAddress = _self.ClientAddress,
+            UnservedAddresses = _discovery?.Unserved ?? [],
         };
         bool isGiven = identity is not null || (settings.Join.IsEmpty && search is null);
         _course = new FoundingCourse(self, search, identity, isGiven ? founders : null);
-        Reception = new PeerReception(
-            _self, (asker, address) => _course.Introduce(asker, address, Environment.TickCount64), network.Limits, network.Sockets, network.Log);
+        Reception = new PeerReception(_self, Introduce, network.Limits, network.Sockets, network.Log);
         if (_course.Founders is { } list)
         {
             Form(list, identity);
@@ -110,12 +114,14 @@ internal sealed class Admission : IDisposable
         else
         {
             _formation!.Start(OnFormationOver, _fail);
+            _ = Task.Run(WaitToBeAddedAsync);
         }
     }
 
     /// <summary>From now on members are served, because the node is running.</summary>
     public void Enter(PeerTransport transport)
     {
+        Volatile.Write(ref _transport, transport);
         _course.Entered(transport.Self.Cluster, transport.Self.Id);
         Reception.Open(transport);
         _discovery?.Settle();
@@ -147,6 +153,36 @@ internal sealed class Admission : IDisposable
 
     private static ulong DrawRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
+    private NodeSighting Introduce(string asker, string address) => _course.Introduce(asker, address, Environment.TickCount64) with
+    {
+        ExpectsAsker = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
+    };
+
+    /// <summary>While this founder's directory is empty: joins the others' cluster as soon as an operator has added this node, as after a restore.</summary>
+    private async Task WaitToBeAddedAsync()
+    {
+        while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())
+        {
+            await Task.Delay(InquiryIntervalMs);
+        }
+    }
+
+    /// <summary>Joins the formed cluster of the other founders, if it has a learner for this node. So <c>--cluster</c> also serves after a lost disk.</summary>
+    /// <returns>True if this node joins.</returns>
+    private async Task<bool> JoinIfExpectedAsync()
+    {
+        PeerProbe[] probes = await Task.WhenAll((Volatile.Read(ref _formation)?.OthersIfFormed ?? [])
+            .Select(other => PeerProbe.AskAsync(_self, other.PeerAddress, InquiryIntervalMs, _network.Sockets)));
+        ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsAsker: true }).Select(probe => probe.Node!.ClientAddress)];
+        if (!urls.IsEmpty && _directory.Identity is null)
+        {
+            Conclude(new SearchStep(SearchAction.Release, "", null));
+            Conclude(new SearchStep(SearchAction.Join, "", null, urls));
+        }
+
+        return Volatile.Read(ref _join) is not null;
+    }
+
     /// <summary>From now on founders are answered with that list.</summary>
     private FormationExchange Form(Configuration founders, NodeIdentity? identity)
     {
@@ -164,7 +200,7 @@ internal sealed class Admission : IDisposable
         _course.IdentityWritten(identity);
     }
 
-    /// <summary>Carries out a step of the discovery. Runs on its thread, the only one that changes <see cref="_formation"/> after the start.</summary>
+    /// <summary>Carries out a step of the discovery. Nothing else changes <see cref="_formation"/> after the start.</summary>
     private void Conclude(SearchStep step)
     {
         lock (_gate)
@@ -255,7 +291,13 @@ internal sealed class Admission : IDisposable
     {
         if (step.Action == FormationAction.Stop)
         {
-            _fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
+            _ = Task.Run(async () =>
+            {
+                if (!await JoinIfExpectedAsync())
+                {
+                    _fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
+                }
+            });
             return;
         }
 

@@ -52,6 +52,9 @@ internal sealed class DiscoveryExchange : IDisposable
         _thread = new Thread(Run) { IsBackground = true, Name = "discovery" };
     }
 
+    /// <summary>This node's <see cref="UnservedAddresses"/>.</summary>
+    public required IReadOnlyList<string> Unserved { get; init; }
+
     /// <summary>The addresses found so far.</summary>
     public AddressBook Book { get; } = new();
 
@@ -101,7 +104,7 @@ internal sealed class DiscoveryExchange : IDisposable
         while (WaitForRound())
         {
             (string[] shown, string trouble) = Resolve();
-            SearchAnswer[] answers = Ask(_search.AddressesToAsk(shown));
+            SearchAnswer[] answers = UnservedAddresses.Excuse(Ask(_search.AddressesToAsk(shown)), Unserved);
             Book.Note(answers);
             Action<SearchStep>? conclude;
             lock (_gate)

@@ -80,6 +80,18 @@ internal sealed class FormationExchange : IDisposable
         }
     }
 
+    /// <summary>The other founders, if one of them belongs to a formed cluster; otherwise none.</summary>
+    public IReadOnlyList<Member> OthersIfFormed
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _protocol.HasMetFormed ? [.. _protocol.Others] : [];
+            }
+        }
+    }
+
     /// <summary>The peer address of another founder, according to the founding list; null if it is not in there.</summary>
     public string? AddressOf(string founder) => _protocol.Others.FirstOrDefault(other => other.Name == founder)?.PeerAddress;
 
@@ -268,11 +280,11 @@ internal sealed class FormationExchange : IDisposable
 
     private void ExchangeUntilOver(Member other, string address, RedialDelay delay)
     {
-        using PeerSocket socket = _sockets.Connect(PeerAddress.Parse(address).Resolve(), _limits.ConnectTimeoutMs);
+        using PeerSocket socket = _sockets.Connect(address, _limits.ConnectTimeoutMs);
         Track(socket);
         try
         {
-            socket.CheckIsOf(other.Name, address);
+            socket.CheckIsOf(other.Name, other.PeerAddress, address);
             PeerHello hello = HandshakeRules.MakeFormationHello(Self, other.Name);
             socket.SendAll(HandshakeFrames.Encode(hello), _limits.HandshakeTimeoutMs);
             HandshakeRules.CheckWelcome(HandshakeFrames.ReadWelcome(socket, _limits.HandshakeTimeoutMs), hello);

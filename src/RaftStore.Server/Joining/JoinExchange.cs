@@ -4,6 +4,7 @@ using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using RaftStore.Kvctl.CommandLine;
 using RaftStore.Raft;
 using RaftStore.Server.Security;
 using RaftStore.Server.Service;
@@ -48,7 +49,7 @@ internal sealed class JoinExchange : IDisposable
         if (credentials is not null)
         {
             handler.SslOptions.ClientCertificateContext = credentials.Certificate;
-            handler.SslOptions.CertificateChainPolicy = credentials.TrustOnlyAuthorities();
+            handler.SslOptions.Trust(credentials.Authorities!);
         }
 
         _client = new HttpClient(handler)
@@ -123,7 +124,7 @@ internal sealed class JoinExchange : IDisposable
         catch (Exception exception) when (exception is HttpRequestException or JsonException or FormatException
             || (exception is OperationCanceledException && !_stop.IsCancellationRequested))
         {
-            Note($"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoAnswer : exception.Message)}");
+            Note($"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoAnswer : exception.GetBaseException().Message)}");
         }
 
         return null;

@@ -4,6 +4,7 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Server.Http;
+using RaftStore.Server.Limits;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Security;
 using RaftStore.Server.Service;
@@ -14,7 +15,8 @@ namespace RaftStore.Server.Metrics;
 
 /// <summary><c>/metrics</c>. Names and labels are listed in <c>docs/http-api.md</c>.</summary>
 internal sealed class MetricsEndpoint(
-    NodeHost host, HttpMetrics http, AccessControl access, CommonHeaders common, ServerSettings settings, Func<MemoryUsage> measureMemory)
+    NodeHost host, HttpMetrics http, AccessControl access, ConnectionLimiter connections, CommonHeaders common, ServerSettings settings,
+    Func<MemoryUsage> measureMemory)
 {
     /// <summary>Answers a scrape.</summary>
     public void Write(HttpContext context)
@@ -49,6 +51,9 @@ internal sealed class MetricsEndpoint(
             text.Single("raftstore_audit_lines_dropped_total", "counter", "Lines of the audit log that could not be written.", dropped);
         }
 
+        text.Single("raftstore_client_connections", "gauge", "Open connections of clients.", connections.Count);
+        text.Single("raftstore_client_connections_limit", "gauge", "The most connections of clients.", connections.Limit);
+        text.Single("raftstore_client_connections_closed_total", "counter", "Connections closed because a limit was reached.", connections.ClosedCount);
         WritePeers(text, host.PeerCounters);
         http.Write(text);
         WriteProcess(text);

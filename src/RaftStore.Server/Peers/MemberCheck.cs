@@ -66,7 +66,7 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
         PeerHello question = HandshakeRules.MakeHello(self, member, default) with { Channel = HelloChannel.Inquiry };
         try
         {
-            using PeerSocket socket = sockets.Connect(PeerAddress.Parse(address).Resolve(), limits.ConnectTimeoutMs);
+            using PeerSocket socket = sockets.Connect(address, limits.ConnectTimeoutMs);
             socket.CheckIsOf(member.Name, member.PeerAddress);
             socket.SendAll(HandshakeFrames.Encode(question), limits.ConnectTimeoutMs);
             PeerWelcome answer = HandshakeFrames.ReadWelcome(socket, limits.ConnectTimeoutMs, AnswerBytesMax);

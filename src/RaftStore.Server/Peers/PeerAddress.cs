@@ -21,18 +21,14 @@ internal readonly record struct PeerAddress(string Host, int Port)
         return new PeerAddress(host.StartsWith('[') && host.EndsWith(']') ? host[1..^1] : host, port);
     }
 
-    /// <summary>Resolves the address. For a name this asks DNS, and blocks.</summary>
+    /// <summary>All its IP addresses, at least one, IPv4 first. For a name this asks DNS, and blocks.</summary>
     /// <exception cref="SocketException">The name is unknown.</exception>
-    public IPEndPoint Resolve()
+    public IPEndPoint[] Resolve()
     {
-        if (IPAddress.TryParse(Host, out IPAddress? literal))
-        {
-            return new IPEndPoint(literal, Port);
-        }
-
-        IPAddress[] found = Dns.GetHostAddresses(Host);
-        IPAddress? address = found.FirstOrDefault(candidate => candidate.AddressFamily == AddressFamily.InterNetwork) ?? found.FirstOrDefault();
-        return address is null ? throw new SocketException((int)SocketError.HostNotFound) : new IPEndPoint(address, Port);
+        int port = Port;
+        IPAddress[] found = IPAddress.TryParse(Host, out IPAddress? literal) ? [literal] : Dns.GetHostAddresses(Host);
+        return found.Length == 0 ? throw new SocketException((int)SocketError.HostNotFound)
+            : [.. found.Distinct().OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork).Select(address => new IPEndPoint(address, port))];
     }
 
     /// <inheritdoc/>

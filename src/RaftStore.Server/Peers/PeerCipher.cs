@@ -2,8 +2,8 @@ using System.Buffers;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using RaftStore.Kvctl.CommandLine;
 using RaftStore.Node.Handshakes;
 using RaftStore.Server.Security;
 
@@ -39,10 +39,14 @@ internal sealed class PeerCipher : IDisposable
         _socket = socket;
         _timeoutMs = timeoutMs;
         _handshakeEndMs = Environment.TickCount64 + timeoutMs;
-        _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, _, chain, errors) =>
+        string? fault = null;
+        _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, certificate, chain, _) =>
         {
+            // Whose certificate it is gets checked later: only the peer protocol tells who the other side claims to be.
             Distrusted = certificates.Trust.EndOf(chain);
-            return IsTrusted(errors);
+            fault = certificate is null ? "the other side has no certificate: start it with --peer-tls-cert"
+                : CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain)) is { } why ? $"the certificate {certificate.Subject} {why}" : null;
+            return fault is null;
         });
         TlsCredentials credentials = certificates.Current;
         try
@@ -54,7 +58,7 @@ internal sealed class PeerCipher : IDisposable
                     ServerCertificateContext = credentials.Certificate,
                     ClientCertificateRequired = true,
                     AllowTlsResume = false,
-                    CertificateChainPolicy = PolicyOf(credentials),
+                    CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
                     EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
                 });
             }
@@ -63,7 +67,7 @@ internal sealed class PeerCipher : IDisposable
                 _stream.AuthenticateAsClient(new SslClientAuthenticationOptions
                 {
                     ClientCertificateContext = credentials.Certificate,
-                    CertificateChainPolicy = PolicyOf(credentials),
+                    CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
                     EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
                 });
             }
@@ -73,7 +77,7 @@ internal sealed class PeerCipher : IDisposable
         }
         catch (Exception e) when (e is AuthenticationException or IOException)
         {
-            throw new HandshakeException($"the TLS handshake failed: {(e.InnerException ?? e).Message}");
+            throw new HandshakeException($"the TLS handshake failed: {fault ?? e.GetBaseException().Message}");
         }
     }
 
@@ -138,20 +142,6 @@ internal sealed class PeerCipher : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _stream.Dispose();
-
-    /// <summary>Who a certificate belongs to is checked later: only the peer protocol tells who the other side claims to be.</summary>
-    private static bool IsTrusted(SslPolicyErrors errors) => (errors & ~SslPolicyErrors.RemoteCertificateNameMismatch) == SslPolicyErrors.None;
-
-    /// <summary>A node's certificate must be good for both ends of a connection. Those of users, and those that serve clients, are good for one.</summary>
-    private static X509ChainPolicy PolicyOf(TlsCredentials credentials)
-    {
-        const string ServerUse = "1.3.6.1.5.5.7.3.1";
-        const string ClientUse = "1.3.6.1.5.5.7.3.2";
-        X509ChainPolicy policy = credentials.TrustOnlyAuthorities()!;
-        policy.ApplicationPolicy.Add(new Oid(ServerUse));
-        policy.ApplicationPolicy.Add(new Oid(ClientUse));
-        return policy;
-    }
 
     private void SendHeld(int timeoutMs)
     {

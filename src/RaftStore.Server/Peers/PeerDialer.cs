@@ -43,8 +43,8 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         PeerSocket? socket = null;
         try
         {
-            socket = setting.Sockets.Connect(PeerAddress.Parse(address).Resolve(), setting.Limits.ConnectTimeoutMs);
-            socket.CheckIsOf(peer.Name, address);
+            socket = setting.Sockets.Connect(address, setting.Limits.ConnectTimeoutMs);
+            socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
             socket.SendAll(HandshakeFrames.Encode(hello), setting.Limits.HandshakeTimeoutMs);
             PeerWelcome welcome = HandshakeFrames.ReadWelcome(socket, setting.Limits.HandshakeTimeoutMs,
                 hello.Channel == HelloChannel.Inquiry ? MemberCheck.AnswerBytesMax : HandshakeFrames.HelloBytesMax);

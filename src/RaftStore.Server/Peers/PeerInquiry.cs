@@ -1,4 +1,3 @@
-using System.Net;
 using System.Net.Sockets;
 using RaftStore.Node.Formation;
 using RaftStore.Node.Handshakes;
@@ -20,15 +19,11 @@ internal static class PeerInquiry
     /// <exception cref="HandshakeException">The answer is not from a node, or from one that this version does not understand.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
     public static NodeSighting Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
-        => Ask(asker, PeerAddress.Parse(address).Resolve(), timeoutMs, sockets);
-
-    /// <inheritdoc cref="Ask(PeerIdentity, string, int, PeerSockets)"/>
-    public static NodeSighting Ask(PeerIdentity asker, IPEndPoint address, int timeoutMs, PeerSockets sockets)
     {
         using PeerSocket socket = sockets.Connect(address, timeoutMs);
         socket.SendAll(HandshakeFrames.Encode(HandshakeRules.MakeInquiry(asker)), timeoutMs);
         NodeSighting node = Introduction.Read(HandshakeFrames.ReadWelcome(socket, timeoutMs, AnswerBytesMax));
-        socket.CheckIsOf(node.Name, address.ToString());
+        socket.CheckIsOf(node.Name, node.PeerAddress, address);
         return node;
     }
 }

@@ -76,8 +76,13 @@ internal sealed class PeerListener : IDisposable
         Socket? socket = null;
         try
         {
-            System.Net.IPEndPoint endPoint = PeerAddress.Parse(address).Resolve();
+            System.Net.IPEndPoint endPoint = PeerAddress.Parse(address).Resolve()[0];
             socket = new Socket(endPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            if (endPoint.Address.Equals(System.Net.IPAddress.IPv6Any))
+            {
+                socket.DualMode = true;
+            }
+
             socket.Bind(endPoint);
             socket.Listen(Backlog);
             return socket;

@@ -26,7 +26,7 @@ internal static partial class PeerLog
 
     [LoggerMessage(2006, LogLevel.Warning,
         "Closed a connection from {Remote} on the peer port: {Why} ({Unlogged} more since the last such line). If it comes from a node of this cluster, "
-        + "check --cluster and --peer-listen there")]
+        + "check that node's addresses and certificate")]
     public static partial void Refused(ILogger log, string remote, string why, int unlogged);
 
     [LoggerMessage(2007, LogLevel.Warning, "Closed the {Channel} connection from {Peer} (id {PeerId}{Standing}) because of a bad frame: {Why}")]

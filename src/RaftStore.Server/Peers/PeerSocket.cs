@@ -78,21 +78,20 @@ internal sealed class PeerSocket : IDisposable
     }
 
     /// <summary>Whether the other side has a certificate for that name or IP address.</summary>
-    public bool HasName(string host) =>
-        Uri.CheckHostName(host) != UriHostNameType.Unknown && _cipher?.Remote.MatchesHostname(host, allowWildcards: false, allowCommonName: false) == true;
+    public bool HasName(string host) => _cipher?.Remote.Names(host) == true;
 
-    /// <summary>Whether the other side's certificate names a member: by its name, or by the host of its address. Without TLS, everybody is who they say they
-    /// are.</summary>
-    public bool IsOf(string name, string address) =>
-        _cipher is null || HasName(name) || (HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
+    /// <summary>Whether the other side's certificate names a member: by its name, or by the host of one of its addresses. Without TLS, everybody is who they
+    /// say they are.</summary>
+    public bool IsOf(string name, params string[] addresses) =>
+        _cipher is null || HasName(name) || addresses.Any(address => HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
 
     /// <summary>Makes sure that the connection <see cref="IsOf"/> a member.</summary>
     /// <exception cref="HandshakeException">The certificate is another one's.</exception>
-    public void CheckIsOf(string name, string address)
+    public void CheckIsOf(string name, params string[] addresses)
     {
-        if (!IsOf(name, address))
+        if (!IsOf(name, addresses))
         {
-            throw new HandshakeException($"the certificate {_cipher!.Remote.Subject} does not name {name}");
+            throw new HandshakeException($"the certificate {_cipher!.Remote.Subject} does not name {name}, nor the host of {addresses[0]}");
         }
     }
 

@@ -28,7 +28,7 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
     /// <summary>Admits a request, or refuses it.</summary>
     public async ValueTask<Visitor> AdmitAsync(HttpContext context, RequestTarget target, ApiRoute route)
     {
-        (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, route.Right);
+        (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, route);
         if (!caller.IsKnown)
         {
             CountStranger(context);
@@ -36,6 +36,11 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
 
         Problem? tooMuch = IsLimited(route, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
         problem = tooMuch ?? problem ?? permissions.Check(new ServiceCall(caller, route.Right));
+        if (route.AdmitsStrangers && problem?.Type == ProblemType.Unauthenticated)
+        {
+            (caller, problem) = (caller with { Refusal = problem }, null);
+        }
+
         if (log is null || route.IsUnlimited)
         {
             return new Visitor(caller, null, problem);
@@ -54,6 +59,11 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
             MayBeFlood = tooMuch is not null || (!caller.IsKnown && permissions.Rules is { IsEnabled: true }),
         };
         entry.NoteAbout(caller.Claimed);
+        if (caller.Refusal is { } refusal)
+        {
+            entry.Write(refusal.Type.Name);
+        }
+
         return new Visitor(caller, entry, problem);
     }
 

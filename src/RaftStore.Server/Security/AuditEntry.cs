@@ -10,8 +10,8 @@ namespace RaftStore.Server.Security;
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
-    /// <summary>How many keys or ranges to name: all that a transaction can have. Only the list of a lease's keys can be longer.</summary>
-    private const int KeysMax = KvTransaction.TotalMax;
+    /// <summary>How many keys or ranges a line names. A request with more has further lines before its last, with the outcome <c>continued</c>.</summary>
+    private const int KeysMax = KvTransaction.MaxPlainTotal;
 
     /// <summary>Paths and names are cut after this many characters, because a stranger may have chosen them.</summary>
     private const int TextLengthMax = 200;
@@ -74,11 +74,16 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         if (same >= 0)
         {
             _keys[same] = _keys[same] with { IsWrite = isWrite || _keys[same].IsWrite };
+            return;
         }
-        else if (_keys.Count < KeysMax)
+
+        if (_keys.Count == KeysMax)
         {
-            _keys.Add(new AuditedKeys(keys, isWrite));
+            Write("continued");
+            _isWritten = false;
         }
+
+        _keys.Add(new AuditedKeys(keys, isWrite));
     }
 }
 

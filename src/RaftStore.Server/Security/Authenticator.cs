@@ -7,6 +7,8 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
 using RaftStore.Kv.Tables;
+using RaftStore.Node;
+using RaftStore.Server.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
@@ -37,13 +39,13 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         && !settings.Listen.All(url => new Uri(url).IsLoopback);
 
     /// <summary>Finds out who sends a request.</summary>
-    /// <param name="right">What its route needs. If that is nothing, it does not matter who sends it.</param>
+    /// <param name="route">If it needs no permission, it does not matter who sends it.</param>
     /// <returns>The caller, or what is wrong with what they have shown.</returns>
-    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, Right right)
+    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, ApiRoute route)
     {
         // Not through context.Connection, which every idle watch would keep in memory.
         Caller nobody = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
-        if (right == Right.None)
+        if (route.Right == Right.None)
         {
             return new((nobody, null));
         }
@@ -61,7 +63,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         {
             string text = shown.ToString();
             return text.StartsWith(Basic, StringComparison.OrdinalIgnoreCase)
-                ? LogInAsync(nobody, text[Basic.Length..]) : IdentifyAsync(nobody, rules, text);
+                ? LogInAsync(nobody, text[Basic.Length..]) : IdentifyAsync(nobody, rules, text, extendsLogin: route.IsEtcd);
         }
 
         return new((rules is { IsEnabled: true } && NameIn(context.Connection.ClientCertificate) is { } name
@@ -100,14 +102,43 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         ? LogInAsync(user, password, nobody.From)
         : new((nobody, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
 
-    private ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller nobody, AuthView? rules, string shown)
+    /// <param name="extendsLogin">True if a login lasts for <c>--login-ttl</c> after this use, as in etcd.</param>
+    private ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller nobody, AuthView? rules, string shown, bool extendsLogin)
     {
         ReadOnlySpan<char> token = (shown.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? shown.AsSpan(Bearer.Length) : shown).Trim();
-        return _known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out KnownToken known) && known.Rules == rules && known.ExpiresMs > NowMs
-            ? new((known.Caller with { From = nobody.From }, null)) : FindAsync(nobody, token.ToString());
+        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out KnownToken? known) || known.Rules != rules || known.ExpiresMs <= NowMs)
+        {
+            return FindAsync(nobody, token.ToString(), extendsLogin);
+        }
+
+        if (extendsLogin)
+        {
+            Extend(known);
+        }
+
+        return new((known.Caller with { From = nobody.From }, null));
     }
 
-    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller nobody, string token)
+    /// <summary>Moves the end of a login through the log, in the background. It adds an eighth, so that most uses need no entry.</summary>
+    private void Extend(KnownToken known)
+    {
+        (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));
+        long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
+        if (extendedMs < nowMs + settings.LoginMs && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs)
+        {
+            _ = Task.Run(async () =>
+            {
+                LoginCommand command = new(new Login(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs), nowMs);
+                ReadOnlyMemory<byte> acting = ActingCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
+                if ((await host.Replica!.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
+                {
+                    Volatile.Write(ref known.ExtendedMs, extendedMs);
+                }
+            });
+        }
+    }
+
+    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller nobody, string token, bool extendsLogin)
     {
         if (host.Replica is not { } replica)
         {
@@ -137,7 +168,12 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         }
 
         Caller caller = CallerOf(account, nobody);
-        _known[token] = new KnownToken(rules, caller, expiresMs);
+        KnownToken known = _known[token] = new(rules, caller, hash.Value, expiresMs) { ExtendedMs = account.IsToken ? long.MaxValue : expiresMs };
+        if (extendsLogin)
+        {
+            Extend(known);
+        }
+
         return (caller, null);
     }
 
@@ -189,5 +225,9 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
 
     /// <summary>A valid token.</summary>
     /// <param name="Rules">The users and tokens that made it valid. A change of them makes the node look again.</param>
-    private readonly record struct KnownToken(AuthView Rules, Caller Caller, long ExpiresMs);
+    private sealed record KnownToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
+    {
+        /// <summary>The end that this node has last proposed or seen. A machine's token is never extended.</summary>
+        public long ExtendedMs;
+    }
 }

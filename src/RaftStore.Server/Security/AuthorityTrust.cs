@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using RaftStore.Kvctl.CommandLine;
 
 namespace RaftStore.Server.Security;
 
@@ -26,12 +27,13 @@ internal sealed class AuthorityTrust(TimeSpan grace)
         }
     }
 
-    /// <summary>Cancelled when connections with this chain must close. It already is if the chain's root is not trusted now.</summary>
+    /// <summary>Cancelled when connections with this chain must close. It already is if the chain's authority is not trusted now.</summary>
     public CancellationToken EndOf(X509Chain? chain)
     {
         lock (_gate)
         {
-            return chain?.ChainElements is [.., var root] && _ends.TryGetValue(root.Certificate.GetPublicKeyString(), out CancellationTokenSource? end)
+            return chain is not null && TrustAnchors.AnchorOf(chain) is { } anchor
+                && _ends.TryGetValue(anchor.GetPublicKeyString(), out CancellationTokenSource? end)
                 ? end.Token : new CancellationToken(canceled: true);
         }
     }

@@ -1,17 +1,19 @@
 using System.Net.Security;
 using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using RaftStore.Kvctl.CommandLine;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Security;
 
 /// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the authority of the client's certificate is removed.</summary>
-internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
+internal sealed class ClientTls(TlsFiles files, NodeReadiness readiness, ServerSettings settings)
 {
     /// <summary>HTTP/1.1 can announce the end of a connection only in an answer. A client that asks nothing for this long is closed without that.</summary>
     private const int IdleMs = 1000;
@@ -44,12 +46,16 @@ internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
         {
             ServerCertificateContext = current.Certificate,
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+
+            // Until the node serves, HTTP/2 connections wait. Probes offer HTTP/1.1 too, and gRPC clients do not.
+            ApplicationProtocols = readiness.Serving.IsCompleted
+                ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
             // A resumed session has the client's certificate without its intermediate authorities.
             AllowTlsResume = current.Authorities is null,
-            RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
+            RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
             {
                 if (certificate is null)
                 {
@@ -57,7 +63,7 @@ internal sealed class ClientTls(TlsFiles files, ServerSettings settings)
                 }
 
                 connection.Features.Set(new Trusted(files.Trust.EndOf(chain)));
-                return errors == SslPolicyErrors.None;
+                return TrustAnchors.FaultsOf(chain) == X509ChainStatusFlags.NoError;
             },
         };
     }

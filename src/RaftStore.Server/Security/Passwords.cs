@@ -1,7 +1,10 @@
+using System.Buffers.Text;
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.RegularExpressions;
 using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.Options;
@@ -11,7 +14,7 @@ using RaftStore.Server.Service;
 namespace RaftStore.Server.Security;
 
 /// <summary>Hashes and checks passwords. Each takes a processor for about a tenth of a second, so only one is worked on at a time.</summary>
-internal sealed class Passwords : IDisposable
+internal sealed partial class Passwords : IDisposable
 {
     /// <summary>The longest password.</summary>
     public const int LengthMax = 1024;
@@ -22,11 +25,13 @@ internal sealed class Passwords : IDisposable
     /// <summary>How many failures a minute one address may have in all.</summary>
     private const int AddressFailuresMax = 100;
 
-    /// <summary>How many passwords of one address may wait at a time, so that others get their turn.</summary>
-    private const int AddressWaitingMax = 10;
+    /// <summary>How many passwords of one address may wait, and how many addresses. These take turns.</summary>
+    private const int WaitingMax = 1000;
+
+    /// <summary>The highest cost of a bcrypt hash: about a second. etcd's default is 10.</summary>
+    private const int MaxBcryptCost = 14;
 
     private const int Iterations = 210_000;
-    private const int WaitingMax = 50;
     private const int RememberedMax = 10_000;
 
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
@@ -37,7 +42,7 @@ internal sealed class Passwords : IDisposable
     private readonly PartitionedRateLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(FailuresMax);
     private readonly PartitionedRateLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(AddressFailuresMax);
     private readonly PartitionedRateLimiter<IPAddress> _addressTurns = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
-        address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = AddressWaitingMax }));
+        address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = WaitingMax }));
 
     /// <summary>Passwords that were right, by the hash that each fits. A client that sends one with every request would otherwise have to wait each time. They
     /// are stored as hashes with a key that only this process knows.</summary>
@@ -58,6 +63,13 @@ internal sealed class Passwords : IDisposable
         _addressFailures.Dispose();
         _addressTurns.Dispose();
     }
+
+    /// <summary>Reads a hash that a client of etcd's API has made: bcrypt's, in base64.</summary>
+    /// <returns>The hash, or why it is none.</returns>
+    public static (string? Hash, Problem? Problem) ReadBcrypt(string base64) =>
+        Base64.IsValid(base64) && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash && BcryptHash().Match(hash) is { Success: true } match
+        && int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture) is >= 4 and <= MaxBcryptCost
+            ? (hash, null) : (null, new Problem(ProblemType.InvalidRequest, $"hashedPassword must be a bcrypt hash of cost 4 to {MaxBcryptCost}, in base64."));
 
     /// <summary>Hashes a new password.</summary>
     /// <returns>The hash, or why there is none.</returns>
@@ -96,15 +108,17 @@ internal sealed class Passwords : IDisposable
     {
         IPAddress address = from ?? IPAddress.None;
         (string, IPAddress) who = (user, address);
+        if (!AuthRecord.IsName(user) || password.Length > LengthMax)
+        {
+            return Wrong(address);
+        }
+
+        // The limits are checked after the wait, so that guesses cannot queue up past them.
+        using RateLimitLease place = await _addressTurns.AcquireAsync(address);
         using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
         if (!mayTryAny.IsAcquired)
         {
             return MustWait($"There were {AddressFailuresMax} wrong passwords from your address in a minute.");
-        }
-
-        if (!AuthRecord.IsName(user))
-        {
-            return Wrong(address);
         }
 
         using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
@@ -113,17 +127,21 @@ internal sealed class Passwords : IDisposable
             return MustWait($"There were {FailuresMax} wrong passwords in a minute.");
         }
 
-        using RateLimitLease place = _addressTurns.AttemptAcquire(address);
+        if (place.IsAcquired && account is not null && _right.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
+        {
+            return null;
+        }
+
         using RateLimitLease? turn = place.IsAcquired ? await _turns.AcquireAsync() : null;
         if (turn?.IsAcquired != true)
         {
             return TooBusy();
         }
 
-        string hash = account?.Secret is { Length: > 0 } own ? own : _nobodys.Value;
-        bool isRight = password.Length <= LengthMax
-            && await Task.Run(() => _hasher.VerifyHashedPassword("", hash, password)) != PasswordVerificationResult.Failed;
-        if (!isRight || account is null)
+        string hash = account?.Secret is { Length: > 0 } own and not AuthAccount.LockedSecret ? own : _nobodys.Value;
+        bool isRight = await Task.Run(() => account is { HasBcryptHash: true }
+            ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed);
+        if (!isRight || account is null || password.Length == 0)
         {
             _failures.AttemptAcquire(who).Dispose();
             return Wrong(address);
@@ -141,6 +159,9 @@ internal sealed class Passwords : IDisposable
     private static PartitionedRateLimiter<TKey> Limiter<TKey>(int failuresMax)
         where TKey : notnull => PartitionedRateLimiter.Create<TKey, TKey>(key =>
             RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions { PermitLimit = failuresMax, Window = Minute }));
+
+    [GeneratedRegex(@"^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}\z")]
+    private static partial Regex BcryptHash();
 
     private static Problem TooBusy() => new(ProblemType.Overloaded, "Too many passwords are being checked. Try again, or log in once and use the token.");
 

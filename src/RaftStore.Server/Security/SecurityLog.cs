@@ -14,4 +14,7 @@ internal static partial class SecurityLog
 
     [LoggerMessage(2701, LogLevel.Error, "The new certificate for {Purpose} in {Path} cannot be used, so the old one stays: {Why}")]
     public static partial void CertificateRefused(ILogger log, string purpose, string path, string why);
+
+    [LoggerMessage(2704, LogLevel.Warning, "The certificate for {Purpose} in {Path} is likely to be refused. It {Fault}")]
+    public static partial void CertificateFaulty(ILogger log, string purpose, string path, string fault);
 }

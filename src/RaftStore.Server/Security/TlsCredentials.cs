@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using RaftStore.Kvctl.CommandLine;
 
 namespace RaftStore.Server.Security;
 
@@ -24,32 +25,15 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
         {
             trusted = [];
             trusted.ImportFromPem(authorities);
-            if (!trusted.Any(authority => authority.Subject == authority.Issuer))
+            if (trusted.Count == 0)
             {
-                throw new CryptographicException("the file with the authorities holds no certificate of a root authority; an intermediate one is not enough");
+                throw new CryptographicException("the file with the authorities holds no certificate");
             }
         }
 
         return new TlsCredentials(SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true), trusted);
     }
 
-    /// <summary>Accepts only certificates that one of the authorities has signed.</summary>
-    public X509ChainPolicy? TrustOnlyAuthorities()
-    {
-        if (Authorities is null)
-        {
-            return null;
-        }
-
-        X509ChainPolicy policy = new()
-        {
-            TrustMode = X509ChainTrustMode.CustomRootTrust,
-            RevocationMode = X509RevocationMode.NoCheck,
-
-            // Otherwise a stranger's certificate can name any URL for its issuer, and the node fetches that and waits.
-            DisableCertificateDownloads = true,
-        };
-        policy.CustomTrustStore.AddRange(Authorities);
-        return policy;
-    }
+    /// <summary>Accepts only certificates that one of the authorities has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
+    public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
 }

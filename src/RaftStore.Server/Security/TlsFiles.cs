@@ -18,7 +18,9 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>From this time before a certificate expires, the log says so once a day.</summary>
     private static readonly TimeSpan Notice = TimeSpan.FromDays(30);
 
+    private readonly Lock _looking = new();
     private readonly TlsPaths _paths;
+    private readonly Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> _findFaults;
     private readonly ILogger _log;
     private readonly Timer _timer;
     private (string, string, string?) _seen;
@@ -29,10 +31,12 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>Reads the files.</summary>
     /// <param name="paths">The files.</param>
     /// <param name="purpose">Who is served with them, for messages.</param>
+    /// <param name="findFaults">Given new credentials and those in use, says why the other side would refuse the new ones.</param>
     /// <param name="log">Where to log.</param>
     /// <exception cref="SettingsException">A file cannot be read, or does not hold what it should.</exception>
-    public TlsFiles(TlsPaths paths, string purpose, ILogger log)
+    public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, ILogger log)
     {
+        _findFaults = findFaults;
         _paths = paths;
         Purpose = purpose;
         _log = log;
@@ -48,6 +52,11 @@ internal sealed class TlsFiles : IDisposable
 
         Trust.Replace(_current.Authorities);
         SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
+        foreach (string fault in findFaults(_current, null))
+        {
+            SecurityLog.CertificateFaulty(_log, Purpose, _paths.Certificate, fault);
+        }
+
         _timer = new Timer(_ => Look(), state: null, LookPeriod, LookPeriod);
     }
 
@@ -66,6 +75,7 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>Takes up changed files.</summary>
     internal void Look()
     {
+        using Lock.Scope scope = _looking.EnterScope();
         try
         {
             WarnBeforeTheEnd();
@@ -78,6 +88,13 @@ internal sealed class TlsFiles : IDisposable
             (_seen, _retryAt) = (now, DateTime.MaxValue);
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
+
+            // A fault that both have may be none here, such as a host name that no client uses.
+            if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
+            {
+                throw new CryptographicException($"It {fault}");
+            }
+
             Trust.Replace(next.Authorities);
             Volatile.Write(ref _current, next);
             SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);

@@ -25,6 +25,9 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
     /// <summary>True if rights are checked, as far as this node knows.</summary>
     public bool IsEnabled => permissions.Rules is { IsEnabled: true };
 
+    /// <summary>True if there is a user or a role with that name, as far as this node knows.</summary>
+    public bool Knows(string name) => permissions.Rules is { } rules && (rules.FindUser(name) is not null || rules.FindRole(name) is not null);
+
     private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>Reads the newest users, roles and tokens.</summary>
@@ -76,7 +79,13 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
     /// <param name="password">The new password; null to keep the present one.</param>
     /// <param name="roles">The names of their roles; null to keep the present ones.</param>
     /// <param name="condition">Whether there must be such a user, or must not.</param>
-    public async ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
+    public ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
+        => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
+
+    /// <summary>Does the same with a hash that the caller makes.</summary>
+    /// <param name="makeHash">Gets the user, if there is one. Returns the new hash, or null to keep the present one, or why there is none.</param>
+    public async ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
+        Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
     {
         // Refuse early, because hashing is slow.
         (AuthView? current, Problem? unread) = await ReadAsync(call);
@@ -85,7 +94,7 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
             return refused;
         }
 
-        (string? hash, Problem? unusable) = password is null ? (null, null) : await passwords.HashAsync(password);
+        (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
         // The cluster proposes the change. That is safe: it only applies to the very revision of the rules by which it was authorized.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
@@ -147,7 +156,7 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
         asked.Audit?.NoteAbout(user);
 
         // The cluster's newest users count: this node may be behind.
-        ServiceCall call = new(Caller.Cluster, Right.Known);
+        ServiceCall call = new(Caller.Cluster, Right.Known) { WaitsForLeader = asked.WaitsForLeader };
         (AuthView? rules, Problem? unread) = await ReadAsync(call);
         if (rules is null)
         {
@@ -208,5 +217,5 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
     }
 
     private bool CanChangeEverything(AuthAccount user) =>
-        !user.IsToken && user.Roles.Contains(AuthRole.Root) && (user.Secret.Length > 0 || settings.Tls?.Authorities is not null);
+        !user.IsToken && user.Roles.Contains(AuthRole.Root) && (user.Secret is not ("" or AuthAccount.LockedSecret) || settings.Tls?.Authorities is not null);
 }

@@ -22,6 +22,9 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The name that somebody has given with a wrong password; null for none.</summary>
     public string? Claimed { get; init; }
 
+    /// <summary>Why they get nothing, if their route has admitted them anyway; otherwise null.</summary>
+    public Problem? Refusal { get; init; }
+
     /// <summary>True if they have an account.</summary>
     public bool IsKnown => Account != 0;
 

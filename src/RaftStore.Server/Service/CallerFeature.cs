@@ -12,7 +12,7 @@ internal sealed class CallerFeature(Caller caller, AuditEntry? audit)
     /// <summary>Notes who sent a request.</summary>
     public static void Set(HttpContext context, Caller caller, AuditEntry? audit)
     {
-        if (caller.IsKnown || audit is not null)
+        if (caller.IsKnown || caller.Refusal is not null || audit is not null)
         {
             context.Features.Set(new CallerFeature(caller, audit));
         }

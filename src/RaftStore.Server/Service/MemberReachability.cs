@@ -17,6 +17,7 @@ internal sealed class MemberReachability(NodeHost host)
     {
         PeerProbe probe = await host.ProbeAsync(added.Peer, TimeoutMs);
         return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Trouble)
+            : WaitsForThisCluster(found, added) ? NameTaken(added)
             : JudgeNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)
             : null;
     }
@@ -34,7 +35,8 @@ internal sealed class MemberReachability(NodeHost host)
         }
 
         PeerProbe probe = await asking;
-        return probe.Node is null ? null : Refusal(JudgeNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
+        return probe.Node is null || WaitsForThisCluster(probe.Node, added)
+            ? null : Refusal(JudgeNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
     }
 
     /// <summary>Checks a member's new address. The member may be down, but no other node may answer there.</summary>
@@ -81,6 +83,11 @@ internal sealed class MemberReachability(NodeHost host)
     private static string Describe(NodeSighting found) => found.Stage == NodeStage.Formed
         ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) answers"
         : $"{found.Name} answers";
+
+    /// <summary>True for a founder whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
+    private bool WaitsForThisCluster(NodeSighting found, NewMember added) => found is { Stage: NodeStage.Forming, Founders: { } founders }
+        && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
+            && host.Replica!.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);
 
     private bool IsMember(NodeSighting found, NodeId member) => found.Stage == NodeStage.Formed && found.Cluster == host.Cluster && found.Id == member;
 }

@@ -6,6 +6,10 @@ namespace RaftStore.Server.Service;
 /// <summary>The only place that turns the outcome of a request into an error answer.</summary>
 internal static class Outcomes
 {
+    /// <summary>The request needs newer rules than those in force.</summary>
+    public static readonly Problem NotSupportedByAll =
+        new(ProblemType.NotProposed, "Not every member is known to support this yet. Start or upgrade all members, and try again.");
+
     /// <summary>The error for a write.</summary>
     /// <returns>Null if the write was applied.</returns>
     public static Problem? OfWrite(in WriteOutcome outcome) => outcome.Certainty switch
@@ -120,6 +124,7 @@ internal static class Outcomes
         RefusalReason.LowOnMemory => new Problem(ProblemType.Overloaded,
             "The leader is short of memory, so it refuses puts; reads, deletions and compactions still work. Delete keys and compact, or give it more "
             + "memory (its /v1/status shows the limit)."),
+        RefusalReason.OldRules => NotSupportedByAll,
         RefusalReason.Diverged => Diverged(),
         RefusalReason.Loading => Loading(),
         RefusalReason.ShuttingDown => ShuttingDown(),

@@ -32,7 +32,4 @@ internal sealed record Problem(ProblemType Type, string Detail)
 
     /// <summary>For a lock: what its holder calls itself; null if unknown.</summary>
     public string? Owner { get; init; }
-
-    /// <summary>For a health answer: the checks.</summary>
-    public IReadOnlyList<Health.HealthCheck>? Checks { get; init; }
 }

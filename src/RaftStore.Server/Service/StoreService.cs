@@ -18,8 +18,10 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>Room for the keys of a transaction with the longest value. With it, the command still fits into a log entry.</summary>
     private const int TransactionRoomBytes = 16 << 10;
 
-    private static readonly Problem NotSupportedByAll =
-        new(ProblemType.NotProposed, "Not every member is known to support this yet. Start or upgrade all members, and try again.");
+    /// <summary>How long a write waits for the latest rules, in milliseconds. A new cluster gets them just after its first election.</summary>
+    private const int UpgradeTimeoutMs = 2000;
+
+    private const int UpgradePollMs = 10;
 
     private readonly WatchHub _watches = new(host, maxStalenessMs: 2L * settings.UpperElectionTimeoutMs);
 
@@ -27,6 +29,9 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     /// <summary>The node's memory for responses.</summary>
     public MemoryLimiter Responses => host.Budget.Responses;
+
+    /// <summary>The longest value that this node accepts now: its own limit or the cluster's, whichever is lower.</summary>
+    public int ValueBytesMax => Math.Min(settings.ValueBytesMax, View?.Limits.ValueBytesMax ?? int.MaxValue);
 
     private Replica Replica => host.Replica!;
 
@@ -36,13 +41,10 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>When a call that begins now times out, on the node's clock in milliseconds.</summary>
     private long TimeoutMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>The longest value that this node accepts now: its own limit or the cluster's, whichever is lower.</summary>
-    private int ValueBytesMax => Math.Min(settings.ValueBytesMax, View?.Limits.ValueBytesMax ?? int.MaxValue);
-
     /// <summary>Waits until this node is as recent as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     public PendingRead ReadAsync(ServiceCall call, ReadTerms terms, ResumeOn resumeOn = ResumeOn.ThreadPool)
-        => new(this, call, terms, BecomeRecentAsync(DeadlineOf(call), terms, resumeOn));
+        => new(this, call, terms, BecomeRecentAsync(call, terms, resumeOn));
 
     /// <summary>Returns the state to read from once this node is as recent as the read requires.</summary>
     /// <param name="refusal">Why this node did not become so recent.</param>
@@ -131,7 +133,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log. The caller
     /// must dispose of the outcome.</summary>
     /// <param name="isStale">True if such a read need not be linearizable.</param>
-    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false)
+    /// <param name="uncountedBytes">How much of its encoding does not count towards <see cref="CheckTransactionAsync"/>.</param>
+    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
     {
         if (Check(transaction) is { } refused)
         {
@@ -139,12 +142,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         }
 
         ReadOnlyMemory<byte> command = transaction.Encode();
-        if (KvCommand.Check(command.Span) is { } broken)
-        {
-            return new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, $"{char.ToUpperInvariant(broken[0])}{broken[1..]}."));
-        }
-
-        if (await CheckTransactionAsync(command.Length) is { } tooLong)
+        if (await CheckTransactionAsync(command.Length - (command.Length <= KvCommand.ValueBytesMax ? uncountedBytes : 0)) is { } tooLong)
         {
             return new ChangeOutcome(default, tooLong);
         }
@@ -222,9 +220,9 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <summary>Changes the cluster's settings and reads them back.</summary>
     public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCall call, IReadOnlyList<KvSettingChange> changes)
     {
-        if (changes.Any(change => change.Setting.RulesFor(change.Value) > (View?.Rules ?? RulesVersion.V1)))
+        if (!await WaitForRulesAsync(changes.Select(change => change.Setting.RulesFor(change.Value)).Append(RulesVersion.V1).Max()))
         {
-            return ReadOutcome.Refused(NotSupportedByAll);
+            return ReadOutcome.Refused(Outcomes.NotSupportedByAll);
         }
 
         if ((await WriteAsync(call, new SettingsCommand(changes))).Problem is { } refused)
@@ -251,7 +249,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (read.View!.Rules < RulesVersion.V2)
         {
-            return new ChangeOutcome(default, NotSupportedByAll);
+            return new ChangeOutcome(default, Outcomes.NotSupportedByAll);
         }
 
         // A repeated request makes another command, because the clock has moved. So it bumps again, which does no harm.
@@ -277,6 +275,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             return unsure;
         }
 
+        await WaitForRulesAsync(RulesVersion.V1);
         return valueBytes <= ValueBytesMax ? null : ValueTooLong();
     }
 
@@ -307,11 +306,32 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         // The cluster's own limits are checked where the command is applied: this node may not know the latest ones.
         return command.HasValidKeys
             ? (command.ValueBytes <= settings.ValueBytesMax ? null : ValueTooLong())
-            : new Problem(ProblemType.InvalidKey, $"A key has 1 to {KvCommand.KeyBytesMax} bytes.");
+            : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {KvCommand.KeyBytesMax} bytes.");
+    }
+
+    /// <summary>Proposes a command, unless a member could not read it, or this node has no room for it.</summary>
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
+        View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
+
+    private async ValueTask<WriteOutcome> ProposeIfSupportedAsync(ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues) =>
+        await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ResumeOn.ThreadPool)
+            : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
+
+    /// <summary>Waits a moment for some rules. While nothing has been written, it waits for the latest: their defaults are those of a new cluster.</summary>
+    /// <returns>False if the rules in force are older than <paramref name="needed"/>.</returns>
+    private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
+    {
+        long endMs = host.Clock.NowMs + UpgradeTimeoutMs;
+        while (View is { } view && view.Rules < (view.Revision == 1 ? RulesVersion.Latest : needed) && host.Clock.NowMs < endMs)
+        {
+            await Task.Delay(UpgradePollMs);
+        }
+
+        return (View?.Rules ?? RulesVersion.V1) >= needed;
     }
 
     /// <summary>Proposes a command, unless it has values and is beyond this node's quota.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
+    private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
         hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
             ? ProposeIfRoomAsync(call, command) : ProposeAsync(call, command, resumeOn);
 
@@ -330,11 +350,12 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         if (!call.Caller.IsKnown)
         {
-            return Replica.WriteAsync(guarded, DeadlineOf(call), resumeOn);
+            return Replica.WriteAsync(guarded, DeadlineOf(call), resumeOn, call.WaitsForLeader);
         }
 
         ReadOnlyMemory<byte> acting = ActingCommand.Encode(call.Caller.Account, guarded.Span);
-        return MayPropose(call.Caller, guarded) ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn) : ProposeByNewestRulesAsync(call, guarded, acting);
+        return MayPropose(call.Caller, guarded)
+            ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
     }
 
     /// <summary>Keeps out of the log what the caller may not do. This node may not know of a new right yet, so it asks the cluster first.</summary>
@@ -347,15 +368,15 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     }
 
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
-        permissions.Rules is not { } rules || KvCommand.IsAllowed(command.Span, rules.RightsOf(caller.Account));
+        permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.RightsOf(caller.Account));
 
-    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs);
+    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.LowerElectionTimeoutMs : 0));
 
-    private ValueTask<RefusalReason> BecomeRecentAsync(long deadlineMs, in ReadTerms terms, ResumeOn resumeOn)
+    private ValueTask<RefusalReason> BecomeRecentAsync(in ServiceCall call, in ReadTerms terms, ResumeOn resumeOn)
     {
         return terms.MinRevision > (View?.Revision ?? 0)
-            ? WaitForRevisionAsync(terms.MinRevision, terms.IsStale, deadlineMs)
-            : terms.IsStale ? ValueTask.FromResult(RefusalReason.None) : Replica.ConfirmReadAsync(deadlineMs, resumeOn);
+            ? WaitForRevisionAsync(terms.MinRevision, terms.IsStale, DeadlineOf(call))
+            : terms.IsStale ? ValueTask.FromResult(RefusalReason.None) : Replica.ConfirmReadAsync(DeadlineOf(call), resumeOn, call.WaitsForLeader);
     }
 
     private async ValueTask<RefusalReason> WaitForRevisionAsync(long revision, bool isStale, long deadlineMs)

@@ -9,6 +9,8 @@ public sealed record Founder(string Name, string PeerAddress);
 /// <summary>The server's settings, validated: one member for each flag.</summary>
 public sealed record ServerSettings
 {
+    internal static readonly Version DefaultEtcdVersion = new(3, 5, 30);
+
     /// <summary><c>--name</c>.</summary>
     public required string Name { get; init; }
 
@@ -17,6 +19,9 @@ public sealed record ServerSettings
 
     /// <summary><c>--listen</c>: the URLs for clients; at least one.</summary>
     public required ImmutableArray<string> Listen { get; init; }
+
+    /// <summary><c>--metrics-listen</c>: URLs that serve only health and metrics, without TLS or login.</summary>
+    public ImmutableArray<string> MetricsListen { get; init; } = [];
 
     /// <summary><c>--peer-listen</c>: host:port for peers.</summary>
     public required string PeerListen { get; init; }
@@ -72,6 +77,9 @@ public sealed record ServerSettings
 
     /// <summary><c>--etcd-progress-interval</c>, in milliseconds.</summary>
     public int EtcdProgressMs { get; init; } = 2000;
+
+    /// <summary><c>--etcd-version</c>: what etcd's clients are told. The default is the version that the differential test compares with.</summary>
+    public Version EtcdVersion { get; init; } = DefaultEtcdVersion;
 
     /// <summary><c>--quota</c>: the largest store that this node can hold, in bytes; 0 if only the cluster's quota applies.</summary>
     public long QuotaBytes { get; init; }

@@ -27,6 +27,8 @@ internal static class SettingDefinitions
         new("listen", "URL[,URL]",
             "Where to serve clients: http://ADDRESS:PORT, or https:// with --tls-cert. ADDRESS is an IP address or localhost; port 0 picks a free port. "
             + "Default: http://127.0.0.1:7400."),
+        new("metrics-listen", "URL[,URL]",
+            "Where to serve /metrics, /livez, /readyz and /health, and nothing else, without TLS or login: http://ADDRESS:PORT. Default: none."),
         new("peer-listen", "ADDRESS:PORT", "Where to serve the other nodes. Default: this node's entry in --cluster, or 127.0.0.1:7500 without --cluster."),
         new("cluster", "NAME=HOST:PORT,...",
             "The founders of a new cluster and their peer addresses, including this node. Give every founder the same list. Default: a cluster of this "
@@ -35,7 +37,7 @@ internal static class SettingDefinitions
             "Joins a running cluster: the client URLs of some of its members. The node catches up first, then gets a vote. A node that has already joined "
             + "simply restarts. Not with --cluster or --discover. Default: none."),
         new("join-token-file", "FILE",
-            "For --join and --discover: a file with a token that has the right 'members', for a cluster that checks rights. Default: none; the cluster sees "
+            "For a node that joins: a file with a token that has the right 'members', for a cluster that checks rights. Default: none; the cluster sees "
             + "this node's certificate."),
         new("discover", "dns://NAME:PORT",
             "Finds the other nodes through DNS: the A and AAAA records of NAME, with PORT as the peer port of all of them. The node joins the cluster that it "
@@ -48,7 +50,8 @@ internal static class SettingDefinitions
         new("peer-advertise", "HOST:PORT",
             "Where other nodes reach this one. Default: --peer-listen, or this node's entry in --cluster if --peer-listen means every address."),
         new("allowed-hosts", "HOST[,HOST]",
-            "Further names to accept in the Host header. Loopback names and the hosts of --listen and --advertise always are; * accepts any. Default: none."),
+            "Further names by which clients may ask for data over HTTP/1.1 without TLS; * accepts any. IP addresses, localhost and the host of --advertise "
+            + "always are accepted. Default: none."),
         new("tls-cert", "FILE",
             "The certificate for clients, in PEM: this node's, then those between it and its authority. --listen must then use https://. All certificate files "
             + "are read again when they change. Default: none."),
@@ -77,7 +80,7 @@ internal static class SettingDefinitions
         new("request-timeout", "DURATION", "How long a request may wait for the cluster before it fails with 503 or 504: 10ms to 10m. Default: 5s."),
         new("value-limit", "SIZE",
             "The longest value that this node accepts: 1 to 16MiB, in bytes or with KiB or MiB. The cluster has its own limit, the setting valueBytesMax "
-            + "(kvctl settings), 1MiB at first. Default: 16MiB."),
+            + "(kvctl settings), 1536KiB at first. Default: 16MiB."),
         new("max-memory", "SIZE",
             "This node's memory for keys, history, log, requests, responses and watches: 128MiB to 1TiB. The cluster's quota follows the voter with the "
             + "least. Default: three quarters of the container's limit, or DOTNET_GCHeapHardLimit, or the machine's memory."),
@@ -94,8 +97,11 @@ internal static class SettingDefinitions
         new("byte-rate-limit", "SIZE", "Bytes per second that one client may send and receive: 1KiB to 1GiB. Then its requests get 429. Default: no limit."),
         new("client-connection-limit", "NUMBER", "The most connections of one address, 1 to 1000000. Further ones are closed at once. Default: no limit."),
         new("client-watch-limit", "NUMBER", "The most watches of one client, 1 to 1000000. Further ones get 429. Default: no limit."),
-        new("connection-limit", "NUMBER", "The most client connections at a time, 1 to 1000000. Further ones are closed at once. Default: 16384."),
+        new("connection-limit", "NUMBER",
+            "The most client connections at a time, 1 to 1000000. A further one replaces one of the address that holds the most, or is closed. Default: 16384."),
         new("etcd-api", "on|off", "Whether etcd's clients are served too, on the addresses of --listen. Default: on."),
+        new("etcd-version", "X.Y.Z",
+            $"The version of etcd that clients are told, for tools that want a later one. It changes no behaviour. Default: {ServerSettings.DefaultEtcdVersion}."),
         new("etcd-progress-interval", "DURATION", "How often an idle watch of etcd's API reports its progress, if it asks for that: 100ms to 1h. Default: 2s."),
         new("enable-fault-injection", "",
             "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs "

@@ -1,9 +1,10 @@
 using System.Collections;
+using System.Text.RegularExpressions;
 
 namespace RaftStore.Server.Settings;
 
 /// <summary>Reads settings from <c>appsettings.json</c> and the environment. Both refuse unknown names.</summary>
-internal static class SettingSources
+internal static partial class SettingSources
 {
     /// <summary>The section of <c>appsettings.json</c> with the framework's log levels.</summary>
     public const string LoggingSection = "Logging";
@@ -53,7 +54,7 @@ internal static class SettingSources
         foreach (DictionaryEntry entry in environment)
         {
             string variable = (string)entry.Key;
-            if (!variable.StartsWith(SettingDefinitions.EnvironmentPrefix, StringComparison.Ordinal) || IsServiceLink(variable))
+            if (!variable.StartsWith(SettingDefinitions.EnvironmentPrefix, StringComparison.Ordinal) || IsServiceLink(variable, (string?)entry.Value))
             {
                 continue;
             }
@@ -71,11 +72,11 @@ internal static class SettingSources
         return texts.Length == 0 || texts.Contains(null) ? null : string.Join(',', texts);
     }
 
-    /// <summary>Kubernetes sets variables for every service. For one named <c>raftstore</c> these include <c>RAFTSTORE_SERVICE_HOST</c> and
-    /// <c>RAFTSTORE_PORT_7400_TCP</c>, which are not settings.</summary>
-    private static bool IsServiceLink(string variable)
-    {
-        ReadOnlySpan<char> rest = variable.AsSpan(SettingDefinitions.EnvironmentPrefix.Length);
-        return rest is "PORT" || rest.StartsWith("PORT_") || rest is "SERVICE_HOST" || rest.StartsWith("SERVICE_PORT");
-    }
+    /// <summary>Kubernetes sets variables for every service, and Docker for links. For one named <c>raftstore-client</c> these include
+    /// <c>RAFTSTORE_CLIENT_SERVICE_HOST</c> and <c>RAFTSTORE_CLIENT_PORT_7400_TCP</c>. Only its value tells <c>…_PORT</c> from a misspelt setting.</summary>
+    private static bool IsServiceLink(string variable, string? value) => ServiceLink().IsMatch(variable)
+        || (variable.EndsWith("_PORT", StringComparison.Ordinal) && value?.Split("://") is ["tcp" or "udp" or "sctp", _]);
+
+    [GeneratedRegex("_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_[0-9]+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)$")]
+    private static partial Regex ServiceLink();
 }

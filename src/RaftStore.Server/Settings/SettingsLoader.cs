@@ -63,6 +63,7 @@ internal static class SettingsLoader
             Name = name,
             DataPath = Path.GetFullPath(reader.Text("data") ?? Path.Combine("data", name)),
             Listen = [.. listen.Select(url => url.ToString())],
+            MetricsListen = MetricsListen(reader, [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]),
             PeerListen = peerListen.ToString(),
             Founders = listed.IsEmpty ? [new Founder(name, peerAdvertise)] : listed,
             AreFoundersGiven = !listed.IsEmpty,
@@ -87,6 +88,7 @@ internal static class SettingsLoader
             RequestsPerSecond = reader.Number("rate-limit", 0, 0, 1_000_000),
             ConnectionsMax = reader.Number("connection-limit", 16_384, 1, 1_000_000),
             ServesEtcd = reader.OnOrOff("etcd-api", fallback: true),
+            EtcdVersion = EtcdVersion(reader),
             InjectsFaults = InjectsFaults(reader, listen, insecure),
             Tls = TlsSettings.ForClients(reader, listen),
             RequiresClientCertificates = knowsClients,
@@ -204,6 +206,22 @@ internal static class SettingsLoader
 
         return endpoints;
     }
+
+    private static ImmutableArray<string> MetricsListen(SettingsReader reader, int[] otherPorts) =>
+    [
+        .. reader.List("metrics-listen").Select(text => ParseUrl(reader, "metrics-listen", text) switch
+        {
+            { IsTls: true } => throw reader.Refuse("metrics-listen", "has no TLS: use http://. With TLS, --listen serves health and metrics too."),
+            { Endpoint.IsBindable: false } => throw reader.Refuse("metrics-listen", "names a host: listen on an IP address or localhost."),
+            { Endpoint.Port: var port } when port == 0 || otherPorts.Contains(port)
+                => throw reader.Refuse("metrics-listen", "needs a port of its own: not 0, and none of --listen or --peer-listen."),
+            var url => url.ToString(),
+        }).Distinct(),
+    ];
+
+    private static Version EtcdVersion(SettingsReader reader) => reader.Text("etcd-version") is not { } text ? ServerSettings.DefaultEtcdVersion
+        : Version.TryParse(text, out Version? version) && version is { Build: >= 0, Revision: < 0 } ? version
+        : throw reader.Refuse("etcd-version", $"must be three numbers, such as {ServerSettings.DefaultEtcdVersion}.");
 
     private static HostPort PeerListen(SettingsReader reader, Founder? own, bool insecure)
     {

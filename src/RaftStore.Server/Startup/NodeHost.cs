@@ -42,6 +42,7 @@ public sealed class NodeHost : IAsyncDisposable
     private readonly IFileSystem _files = new PosixFileSystem();
     private readonly PeerIdentity _self;
     private readonly StartProgress _progress;
+    private readonly TaskCompletionSource<Replica> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _gate = new();
 
     /// <summary>Held while the node starts and while it stops, so that the two never overlap.</summary>
@@ -74,8 +75,10 @@ public sealed class NodeHost : IAsyncDisposable
         _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
 
         ILogger security = loggers.CreateLogger("RaftStore.Security");
-        ClientCertificates = settings.Tls is { } forClients ? new TlsFiles(forClients, "clients", security) : null;
-        _peerCertificates = settings.PeerTls is { } forPeers ? new TlsFiles(forPeers, "nodes", security) : null;
+        ClientCertificates = settings.Tls is { } forClients
+            ? new TlsFiles(forClients, "clients", (next, current) => CertificateChecks.ForClients(next, current, settings), security) : null;
+        _peerCertificates = settings.PeerTls is { } forPeers
+            ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), security) : null;
 
         // Leave time for several keep-alives, however short the election timeout is.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.UpperElectionTimeoutMs };
@@ -120,6 +123,9 @@ public sealed class NodeHost : IAsyncDisposable
 
     /// <summary>The node, or null while forming.</summary>
     public Replica? Replica => Running?.Replica;
+
+    /// <summary>Completes with the node once it is there.</summary>
+    public Task<Replica> Started => _started.Task;
 
     /// <summary>How the node's memory is divided.</summary>
     internal MemoryBudget Budget { get; }
@@ -285,6 +291,7 @@ public sealed class NodeHost : IAsyncDisposable
 
             Volatile.Write(ref _running, running);
             _admission.Enter(running.Transport);
+            _started.SetResult(running.Replica);
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class Session : IDisposable
     /// <summary>Names the lock under which this program runs; see <c>kvctl lock</c>. Then its writes need that lock.</summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
-    private const int KeyBytesMax = 4096;
+    private const int KeyBytesMax = Kv.KvCommand.KeyBytesMax;
 
     private RaftStoreClient? _client;
 

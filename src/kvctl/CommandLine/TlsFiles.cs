@@ -32,8 +32,7 @@ internal static class TlsFiles
                 read.ImportFromPemFile(authorities);
                 return read.Count > 0 ? read : throw new CryptographicException("it holds no certificate");
             });
-            tls.CertificateChainPolicy = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
-            tls.CertificateChainPolicy.CustomTrustStore.AddRange(trusted);
+            tls.Trust(trusted);
         }
 
         if ((certificate is null) != (key is null))

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Client;
@@ -33,7 +32,7 @@ internal static class ListCommand
         CommandRunner.SetAction(command, isWrite: false, globals, io, (session, cancellationToken) =>
         {
             ParseResult parsed = session.Parsed;
-            long limitValue = parsed.GetValue(limit) ?? long.MaxValue;
+            long? limitValue = parsed.GetValue(limit);
             long? past = parsed.GetValue(revision);
             if (limitValue < 1 || past < 0)
             {
@@ -41,29 +40,27 @@ internal static class ListCommand
             }
 
             KeyRange range = Range(parsed.GetValue(prefix), parsed.GetValue(prefixOption), parsed.GetValue(start), parsed.GetValue(end));
-
-            // A cursor is bound to its query, page size included, so the size stays the same to the end.
             var options = new ListOptions
             {
                 KeysOnly = parsed.GetValue(keysOnly),
                 Consistency = session.Consistency,
                 Revision = past,
                 Reverse = parsed.GetValue(reverse),
-                PageSize = (int)Math.Min(limitValue, ListOptions.PageSizeMax),
+                Limit = limitValue,
             };
             return parsed.GetValue(count)
-                ? CountAsync(session, range, past, cancellationToken) : ListAsync(session, range, limitValue, options, cancellationToken);
+                ? CountAsync(session, range, past, cancellationToken) : ListAsync(session, range, options, cancellationToken);
         });
         return command;
     }
 
-    private static async Task<int> ListAsync(Session session, KeyRange range, long limit, ListOptions options, CancellationToken cancellationToken)
+    private static async Task<int> ListAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
     {
         try
         {
             return session.IsJson
-                ? await ListJsonAsync(session, range, limit, options, cancellationToken)
-                : await ListTextAsync(session, range, limit, options, cancellationToken);
+                ? await ListJsonAsync(session, range, options, cancellationToken)
+                : await ListTextAsync(session, range, options, cancellationToken);
         }
         catch (RaftStoreException e) when (e.Status == 410 && options.Revision is null)
         {
@@ -93,9 +90,9 @@ internal static class ListCommand
         return ExitCode.Ok;
     }
 
-    private static async Task<int> ListTextAsync(Session session, KeyRange range, long limit, ListOptions options, CancellationToken cancellationToken)
+    private static async Task<int> ListTextAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
     {
-        await foreach (ListPage page in PagesAsync(session, range, limit, options, cancellationToken))
+        await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
         {
             var text = new StringBuilder();
             foreach (KvItem item in page.Items)
@@ -115,12 +112,12 @@ internal static class ListCommand
         return ExitCode.Ok;
     }
 
-    private static async Task<int> ListJsonAsync(Session session, KeyRange range, long limit, ListOptions options, CancellationToken cancellationToken)
+    private static async Task<int> ListJsonAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
     {
         await using Utf8JsonWriter json = Json.To(session.Io.Output);
         long count = 0;
         bool isFirst = true;
-        await foreach (ListPage page in PagesAsync(session, range, limit, options, cancellationToken))
+        await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
         {
             if (isFirst)
             {
@@ -147,20 +144,5 @@ internal static class ListCommand
         await json.FlushAsync(cancellationToken);
         session.Print("\n");
         return ExitCode.Ok;
-    }
-
-    /// <summary>The pages up to the limit; at least one.</summary>
-    private static async IAsyncEnumerable<ListPage> PagesAsync(
-        Session session, KeyRange range, long limit, ListOptions options, [EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        string? cursor = null;
-        do
-        {
-            ListPage page = await session.Client.ListPageAsync(range, options, cursor, cancellationToken);
-            yield return page.Items.Count <= limit ? page : new ListPage { Revision = page.Revision, Items = [.. page.Items.Take((int)limit)] };
-            limit -= page.Items.Count;
-            cursor = page.Cursor;
-        }
-        while (cursor is not null && limit > 0);
     }
 }

@@ -10,7 +10,8 @@ using RaftStore.Storage;
 namespace RaftStore.Server.Etcd.Backups;
 
 /// <summary>Answers <c>etcdctl snapshot save</c> with a file that both etcd's tools and ours can restore; <see cref="EmbeddedSnapshot"/> draws it.</summary>
-internal sealed class SnapshotCall(NodeHost host, BackupService backups)
+/// <param name="version">The version of etcd that can restore it.</param>
+internal sealed class SnapshotCall(NodeHost host, BackupService backups, string version)
 {
     /// <summary>The most bytes in one answer.</summary>
     private const int BlobBytes = 64 << 10;
@@ -59,7 +60,8 @@ internal sealed class SnapshotCall(NodeHost host, BackupService backups)
             {
                 ReadOnlyMemory<byte> blob = piece.WrittenMemory.Slice(sent, Math.Min(BlobBytes, piece.WrittenCount - sent));
                 cutOff.CancelAfter(BackupService.Patience);
-                await answers.WriteAsync(new SnapshotResponse { Header = host.HeaderAt(captured.View.Revision), Blob = blob }, cutOff.Token);
+                SnapshotResponse response = new() { Header = host.HeaderAt(captured.View.Revision), Blob = blob, Version = version };
+                await answers.WriteAsync(response, cutOff.Token);
             }
 
             piece.ResetWrittenCount();

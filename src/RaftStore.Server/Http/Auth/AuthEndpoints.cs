@@ -30,11 +30,12 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
     private static Problem NoRole(string name) => new(ProblemType.RoleNotFound, $"There is no role '{name}'.");
 
-    private static Problem? NameIn(ApiRequest request, out string name)
+    /// <summary>A new name must be plain. One that was made through etcd's API may be any.</summary>
+    private Problem? NameIn(ApiRequest request, out string name)
     {
         ReadOnlySpan<char> path = request.Target.Path;
-        name = path[(path.LastIndexOf('/') + 1)..].ToString();
-        return QueryReader.ParseFlag(request.Target, known: null, out _) ?? AuthJson.CheckName(name);
+        name = Uri.UnescapeDataString(path[(path.LastIndexOf('/') + 1)..]);
+        return QueryReader.ParseFlag(request.Target, known: null, out _) ?? (auth.Knows(name) ? null : AuthJson.CheckName(name));
     }
 
     private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(

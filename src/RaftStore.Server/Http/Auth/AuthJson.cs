@@ -21,8 +21,8 @@ internal static class AuthJson
 
     /// <summary>Checks the name of a user, a role or a token.</summary>
     /// <returns>What is wrong with it, or null.</returns>
-    public static Problem? CheckName(string name) => AuthRecord.IsName(name) ? null
-        : new Problem(ProblemType.InvalidRequest, $"A name has 1 to {AuthRecord.NameLengthMax} letters, digits, '.', '_' or '-'; '{name}' does not.");
+    public static Problem? CheckName(string name) => AuthRecord.IsPlainName(name) ? null
+        : new Problem(ProblemType.InvalidRequest, $"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-'; '{name}' does not.");
 
     /// <summary>Reads one of the bounds of a range.</summary>
     /// <param name="field">Its field, which may end in <c>64</c>.</param>

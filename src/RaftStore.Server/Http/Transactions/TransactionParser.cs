@@ -31,8 +31,9 @@ internal sealed class TransactionParser(bool isUtf8)
     {
         // The state machine has etcd's rule, which counts each nested transaction by itself.
         TransactionRequest whole = Parse(Members(json, "A transaction", "compare", "success", "failure", "encoding"));
-        return LongestBranch(whole) <= KvTransaction.OperationsMax ? whole
-            : throw new TransactionFormatException($"A transaction may have {KvTransaction.OperationsMax} operations in each branch, nested ones included.");
+        string? fault = LongestBranch(whole) > KvTransaction.OperationsMax
+            ? $"a transaction may have {KvTransaction.OperationsMax} operations in each branch, nested ones included" : whole.Transaction.Check();
+        return fault is null ? whole : throw new TransactionFormatException($"{char.ToUpperInvariant(fault[0])}{fault[1..]}.");
     }
 
     private static int LongestBranch(TransactionRequest? request) => request is null ? 0
@@ -49,9 +50,9 @@ internal sealed class TransactionParser(bool isUtf8)
         {
             foreach (JsonElement element in Elements(member))
             {
-                if (++_count > KvTransaction.TotalMax)
+                if (++_count > KvTransaction.MaxPlainTotal)
                 {
-                    throw new TransactionFormatException($"A transaction may have {KvTransaction.TotalMax} comparisons and operations in all.");
+                    throw new TransactionFormatException($"A transaction may have {KvTransaction.MaxPlainTotal} comparisons and operations in all.");
                 }
 
                 switch (member.Name)

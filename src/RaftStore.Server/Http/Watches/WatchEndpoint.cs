@@ -46,7 +46,7 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
             using CancellationTokenRegistration leaving = context.RequestAborted.UnsafeRegister(static left => ((WatchStream)left!).Cancel(), stream);
             stream.MemoryOwner = ResponseMemory.OwnerOf(context);
             common.Apply(context.Response);
-            context.Response.ContentType = "text/event-stream";
+            context.Response.BeginStream("text/event-stream");
             context.Response.Headers.CacheControl = "no-store";
             WatchWriter writer = new(context.Response.BodyWriter, stream);
             List<WatchMessage> messages = [];

@@ -1,0 +1,202 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.Collections;
+using System.Globalization;
+using System.Numerics;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftStore.Etcd;
+
+/// <summary>Reads and writes etcd's messages by protobuf's JSON mapping (protobuf.dev/programming-guides/json). It writes the names of <c>rpc.proto</c>, bytes
+/// in base64 and 64-bit numbers as strings, and leaves out default values.</summary>
+internal static class EtcdJson
+{
+    /// <summary>Room for 128 nested transactions.</summary>
+    private const int MaxDepth = 512;
+
+    private static readonly JsonSerializerOptions Options = new()
+    {
+        PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower,
+        MaxDepth = MaxDepth,
+        Converters = { new IntegerConverter<long>(), new IntegerConverter<ulong>(), new BytesConverter() },
+        TypeInfoResolver = EtcdJsonContext.Default.WithAddedModifier(LeaveOutDefaults),
+    };
+
+    /// <summary>Reads one message after another. Names may be like <c>range_end</c> or <c>rangeEnd</c>. Unknown fields and null are ignored.</summary>
+    /// <exception cref="JsonException">They are malformed.</exception>
+    public static List<T> Read<T>(ReadOnlySpan<byte> json)
+    {
+        List<T> messages = [];
+        ArrayBufferWriter<byte> normalized = new(json.Length + 1);
+        Utf8JsonReader reader = new(json, new JsonReaderOptions { AllowMultipleValues = true, MaxDepth = MaxDepth });
+        while (reader.Read())
+        {
+            using JsonDocument message = JsonDocument.ParseValue(ref reader);
+            normalized.ResetWrittenCount();
+            try
+            {
+                using Utf8JsonWriter writer = new(normalized);
+                Normalize(message.RootElement, TypeOf<T>(), writer);
+            }
+            catch (InvalidOperationException notText)
+            {
+                throw new JsonException(notText.Message, notText);
+            }
+
+            messages.Add(JsonSerializer.Deserialize(normalized.WrittenSpan, TypeOf<T>()) ?? throw new JsonException("null is not a message"));
+        }
+
+        return messages;
+    }
+
+    /// <summary>Writes a message.</summary>
+    public static void Write<T>(IBufferWriter<byte> target, T message)
+    {
+        using Utf8JsonWriter json = new(target, new JsonWriterOptions { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        JsonSerializer.Serialize(json, message, TypeOf<T>());
+    }
+
+    private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
+
+    /// <summary>Copies a value with the names of <c>rpc.proto</c>, and without the fields to ignore. The serializer knows only one name for each.</summary>
+    private static void Normalize(JsonElement value, JsonTypeInfo type, Utf8JsonWriter target)
+    {
+        if (value.ValueKind == JsonValueKind.Object && type.Kind == JsonTypeInfoKind.Object)
+        {
+            target.WriteStartObject();
+            foreach (JsonProperty field in value.EnumerateObject().Where(field => field.Value.ValueKind != JsonValueKind.Null))
+            {
+                if (FindField(type, field.Name) is { } known)
+                {
+                    target.WritePropertyName(known.Name);
+                    Normalize(field.Value, Options.GetTypeInfo(known.PropertyType), target);
+                }
+            }
+
+            target.WriteEndObject();
+        }
+        else if (value.ValueKind == JsonValueKind.Array && type.Kind == JsonTypeInfoKind.Enumerable)
+        {
+            target.WriteStartArray();
+            foreach (JsonElement element in value.EnumerateArray())
+            {
+                Normalize(element, Options.GetTypeInfo(type.ElementType!), target);
+            }
+
+            target.WriteEndArray();
+        }
+        else
+        {
+            target.WriteRawValue(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+        }
+    }
+
+    private static JsonPropertyInfo? FindField(JsonTypeInfo type, string name) => type.Properties.FirstOrDefault(known => known.Name == name)
+        ?? (name is [>= 'a' and <= 'z', ..] && JsonNamingPolicy.SnakeCaseLower.ConvertName(name) is var snakeCase
+            ? type.Properties.FirstOrDefault(known => known.Name == snakeCase) : null);
+
+    private static void LeaveOutDefaults(JsonTypeInfo type)
+    {
+        foreach (JsonPropertyInfo property in type.Properties)
+        {
+            property.ShouldSerialize = static (_, value) => value switch
+            {
+                null or 0L or 0UL or 0U or false or "" or ICollection { Count: 0 } or ReadOnlyMemory<byte> { Length: 0 } => false,
+                Enum name => Convert.ToInt32(name, CultureInfo.InvariantCulture) != 0,
+                _ => true,
+            };
+        }
+    }
+
+    /// <summary>Reads a number or a string, also in forms such as <c>1.0</c> and <c>1e3</c>.</summary>
+    private sealed class IntegerConverter<T> : JsonConverter<T>
+        where T : struct, IBinaryInteger<T>
+    {
+        public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            reader.TokenType is JsonTokenType.Number or JsonTokenType.String
+            && T.TryParse(reader.ValueSpan, NumberStyles.Float, CultureInfo.InvariantCulture, out T number) ? number : throw new JsonException();
+
+        public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options)
+        {
+            Span<byte> digits = stackalloc byte[20];
+            value.TryFormat(digits, out int length, default, CultureInfo.InvariantCulture);
+            writer.WriteStringValue(digits[..length]);
+        }
+    }
+
+    /// <summary>Reads base64 in either alphabet, with or without padding.</summary>
+    private sealed class BytesConverter : JsonConverter<ReadOnlyMemory<byte>>
+    {
+        public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            reader.TryGetBytesFromBase64(out byte[]? bytes) ? bytes
+            : reader.GetString()!.Replace('+', '-').Replace('/', '_') is var text && Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text)
+            : throw new JsonException();
+
+        public override void Write(Utf8JsonWriter writer, ReadOnlyMemory<byte> value, JsonSerializerOptions options)
+            => writer.WriteBase64StringValue(value.Span);
+    }
+}
+
+/// <summary>The messages that are available as JSON.</summary>
+[JsonSerializable(typeof(RangeRequest))]
+[JsonSerializable(typeof(RangeResponse))]
+[JsonSerializable(typeof(PutRequest))]
+[JsonSerializable(typeof(PutResponse))]
+[JsonSerializable(typeof(DeleteRangeRequest))]
+[JsonSerializable(typeof(DeleteRangeResponse))]
+[JsonSerializable(typeof(TxnRequest))]
+[JsonSerializable(typeof(TxnResponse))]
+[JsonSerializable(typeof(CompactionRequest))]
+[JsonSerializable(typeof(CompactionResponse))]
+[JsonSerializable(typeof(WatchRequest))]
+[JsonSerializable(typeof(WatchResponse))]
+[JsonSerializable(typeof(LeaseGrantRequest))]
+[JsonSerializable(typeof(LeaseGrantResponse))]
+[JsonSerializable(typeof(LeaseRevokeRequest))]
+[JsonSerializable(typeof(LeaseRevokeResponse))]
+[JsonSerializable(typeof(LeaseKeepAliveRequest))]
+[JsonSerializable(typeof(LeaseKeepAliveResponse))]
+[JsonSerializable(typeof(LeaseTimeToLiveRequest))]
+[JsonSerializable(typeof(LeaseTimeToLiveResponse))]
+[JsonSerializable(typeof(LeaseLeasesRequest))]
+[JsonSerializable(typeof(LeaseLeasesResponse))]
+[JsonSerializable(typeof(MemberAddRequest))]
+[JsonSerializable(typeof(MemberAddResponse))]
+[JsonSerializable(typeof(MemberIdRequest))]
+[JsonSerializable(typeof(MemberUpdateRequest))]
+[JsonSerializable(typeof(MemberListRequest))]
+[JsonSerializable(typeof(MembersResponse))]
+[JsonSerializable(typeof(AuthenticateRequest))]
+[JsonSerializable(typeof(AuthenticateResponse))]
+[JsonSerializable(typeof(AuthStatusResponse))]
+[JsonSerializable(typeof(AuthNameRequest))]
+[JsonSerializable(typeof(UserChangePasswordRequest))]
+[JsonSerializable(typeof(UserGrantRoleRequest))]
+[JsonSerializable(typeof(UserRevokeRoleRequest))]
+[JsonSerializable(typeof(AuthRoleRequest))]
+[JsonSerializable(typeof(RoleGrantPermissionRequest))]
+[JsonSerializable(typeof(AuthUsersResponse))]
+[JsonSerializable(typeof(AuthRolesResponse))]
+[JsonSerializable(typeof(AuthRoleGetResponse))]
+[JsonSerializable(typeof(EmptyRequest))]
+[JsonSerializable(typeof(HeaderResponse))]
+[JsonSerializable(typeof(AlarmRequest))]
+[JsonSerializable(typeof(AlarmResponse))]
+[JsonSerializable(typeof(StatusResponse))]
+[JsonSerializable(typeof(HashResponse))]
+[JsonSerializable(typeof(HashKvRequest))]
+[JsonSerializable(typeof(SnapshotResponse))]
+[JsonSerializable(typeof(MoveLeaderRequest))]
+[JsonSerializable(typeof(DowngradeRequest))]
+[JsonSerializable(typeof(LockRequest))]
+[JsonSerializable(typeof(LockResponse))]
+[JsonSerializable(typeof(UnlockRequest))]
+[JsonSerializable(typeof(CampaignRequest))]
+[JsonSerializable(typeof(CampaignResponse))]
+[JsonSerializable(typeof(LeaderRequest))]
+[JsonSerializable(typeof(LeaderResponse))]
+[JsonSerializable(typeof(ResignRequest))]
+[JsonSerializable(typeof(ProclaimRequest))]
+internal sealed partial class EtcdJsonContext : JsonSerializerContext;

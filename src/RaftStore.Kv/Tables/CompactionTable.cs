@@ -1,0 +1,29 @@
+namespace RaftStore.Kv.Tables;
+
+/// <summary>Whether the store was compacted at revision 0. That drops nothing, but as in etcd it succeeds once.</summary>
+internal sealed class CompactionTable : Table
+{
+    private static readonly CompactionView Never = new(isZeroCompacted: false);
+    private static readonly CompactionView Done = new(isZeroCompacted: true);
+
+    internal bool IsZeroCompacted { get; set; }
+
+    /// <inheritdoc/>
+    internal override long StoredBytes => 0;
+
+    internal override TableView Freeze() => IsZeroCompacted ? Done : Never;
+
+    internal override bool TryRestore(ReadOnlySpan<byte> record) => !IsZeroCompacted && (IsZeroCompacted = record is [1]);
+}
+
+/// <summary>One record, the byte 1, if the store was compacted at revision 0. Otherwise none.</summary>
+internal sealed class CompactionView(bool isZeroCompacted) : TableView
+{
+    internal override uint Id => 8;
+
+    internal override UInt128 Hash => 1;
+
+    internal override long Count => isZeroCompacted ? 1 : 0;
+
+    internal override IEnumerable<ReadOnlyMemory<byte>> Records() => isZeroCompacted ? [new byte[] { 1 }] : [];
+}

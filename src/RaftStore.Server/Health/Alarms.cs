@@ -1,0 +1,27 @@
+using RaftStore.Etcd;
+using RaftStore.Node;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Health;
+
+/// <summary>etcd's alarms. Its tools take a member with any alarm for unhealthy, so a store that is only nearly full has none.</summary>
+internal static class Alarms
+{
+    /// <summary>Those that are active on a node: puts are refused for lack of room, or its data is wrong.</summary>
+    public static IEnumerable<AlarmType> Of(Replica replica)
+    {
+        // One value that is far too long does not make the store full.
+        if (replica.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUse.Of(view, ownBytes: 0).IsNearlyFull)))
+        {
+            yield return AlarmType.Nospace;
+        }
+
+        if (replica.Status.Divergence is not null)
+        {
+            yield return AlarmType.Corrupt;
+        }
+    }
+
+    /// <summary>An alarm's name in <c>rpc.proto</c>, such as <c>NOSPACE</c>.</summary>
+    public static string NameOf(AlarmType alarm) => alarm.ToString().ToUpperInvariant();
+}
