@@ -83,6 +83,11 @@ round() {
   for _ in 1 2 3; do call root PUT "/v1/kv/large/[1-4]" "$(printf '%060000d' "$1")"; done
   call root PATCH /v1/cluster/settings '{"quotaBytes":1073741824}'
 
+  # What only etcd's API sends: a key that is deleted and put in one revision, a long key, and any name for a role.
+  call root POST /v3/kv/txn '{"success":[{"request_delete_range":{"key":"dHhuL3o=","range_end":"AA=="}},{"request_put":{"key":"dHhuL3o=","value":"MQ=="}}]}'
+  call root PUT "/v1/kv/long/$(printf '%05000d' "$1")" long
+  call root POST /v3/auth/role/add '{"name":"system:node '"$1"'"}'
+
   call ada POST /v1/auth/login '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'

@@ -28,4 +28,26 @@ public sealed class NoLeaderTests
         WatchRequest watch = new() { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), StartRevision = 1 } };
         Assert.Equal("etcdserver: no leader", (await etcd.RefusalAsync(EtcdMethods.Watch, watch, [new("hasleader", "true")])).Message);
     }
+
+    // As etcd 3.5.30 does. Its Go client does not repeat a write.
+    [Fact]
+    public async Task Calls_DuringAnOutage_WaitForTheLeader()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(2, "--request-timeout", "1m");
+        (TestNode left, TestNode paused) = (cluster.Nodes[0], cluster.Nodes[1]);
+        using EtcdCaller etcd = new(new Uri(left.ClientAddress), lifetimeMinutes: 3);
+        paused.Pause();
+        await cluster.HoldsAsync("it has no leader", async () => (await etcd.CallAsync(EtcdMethods.Status, new EmptyRequest())).Leader == 0);
+
+        Task<long> put = etcd.PutAsync("k", "v");
+        using var watch = etcd.Open(EtcdMethods.Watch);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
+
+        Assert.True((await NextAsync(watch)).Created);
+        Assert.Contains("etcdserver: no leader", (await etcd.CallAsync(EtcdMethods.Status, new EmptyRequest())).Errors!);
+        Assert.Equal(200, (await left.Http.SendJsonAsync(HttpMethod.Get, "/health?serializable=true", null)).Status);
+        Assert.Equal(503, (await left.Http.SendJsonAsync(HttpMethod.Get, "/health", null)).Status);
+        paused.Resume();
+        Assert.Equal(await put, Assert.Single((await NextAsync(watch)).Events!).Kv!.ModRevision);
+    }
 }

@@ -106,6 +106,38 @@ public sealed class RulesVersionTests
         Assert.Equal(KvStatus.Done, Apply(Ada, OnceCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
     }
 
+    [Theory]
+    [InlineData(RulesVersion.V3, 60_000, 20_000, 80_000)]
+    [InlineData(RulesVersion.V4, 60_000, 20_000, 60_000)]
+    [InlineData(RulesVersion.V4, 60_000, 55_000, 65_000)]
+    [InlineData(RulesVersion.V4, 3000, 2000, 5000)]
+    public void Lease_NewLeader_KeepsTheTimeLeftButTimeToReconnect(RulesVersion rules, long ttlMs, long electedMs, long endMs)
+    {
+        Step.UpgradeTo(rules).ApplyTo(_store);
+        Apply(new ExpireLeasesCommand(1).Encode());
+        Apply(new GrantLeaseCommand(7, ttlMs).Encode());
+        byte[] expire = new ExpireLeasesCommand(2).Encode().ToArray();
+        new Step(expire, electedMs).ApplyTo(_store);
+        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+
+        new Step(expire, endMs - electedMs - 1).ApplyTo(_store);
+        Assert.NotNull(_store.Current.Table<LeasesView>().Find(7));
+        new Step(expire, 2).ApplyTo(_store);
+        Assert.Null(_store.Current.Table<LeasesView>().Find(7));
+    }
+
+    [Fact]
+    public void Transaction_NeedsAKeyThatItHasChanged_ChangesNothing()
+    {
+        Step.UpgradeTo(RulesVersion.V4).ApplyTo(_store);
+        long revision = Apply(PutCommand.Encode("k"u8, "v"u8)).Revision;
+        byte[] keep = CommandGenerators.Encode(new PutCommand("k"u8, default) { KeepsValue = true });
+
+        KvResult result = Apply(CommandGenerators.EncodeTransaction([], [[DeleteCommand.Encode("k"u8), keep]], []));
+
+        Assert.Equal((KvStatus.KeyNotFound, revision), (result.Status, _store.Current.Revision));
+    }
+
     private void EnableAuth(RulesVersion rules)
     {
         Step.UpgradeTo(rules).ApplyTo(_store);

@@ -45,7 +45,8 @@ public sealed class DocumentsTests(OneNode node)
     [Fact]
     public void HttpApi_TableOfRoutes_MatchesTheServer()
     {
-        string[] rows = [.. node.Server.Service<HttpApi>().Routes.Where(route => route.Name is not ("grpc" or "etcd")).Select(route =>
+        string[] rows = [.. node.Server.Service<HttpApi>().Routes
+            .Where(route => route.Name is not ("grpc" or "etcd") && !(route.IsProbe && route.Path.LastIndexOf('/') > 0)).Select(route =>
             $"| `{route.Path.Replace("**", "", StringComparison.Ordinal)}` | {route.Methods} | {NeedOf(route.Needs)} | "
                 + $"{(route.Right == Right.None ? "" : NameOf(route.Right))} |")];
 

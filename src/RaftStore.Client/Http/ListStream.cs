@@ -68,7 +68,8 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
     {
         try
         {
-            return line.StartsWith("{\"error\":", StringComparison.Ordinal) && JsonSerializer.Deserialize(line, WireJson.Default.ErrorLine) is { Error: var error }
+            return line.StartsWith("{\"error\":", StringComparison.Ordinal)
+                && JsonSerializer.Deserialize(line, WireJson.Default.ErrorLine) is { Error: var error }
                 ? throw new RaftStoreException(Outcome.NotApplied, RaftStoreException.Describe(error.Status, error.Title, error.Detail, head.Endpoint))
                 {
                     Status = error.Status,

@@ -17,7 +17,8 @@ internal sealed class BoundedGzip(StoreService store) : ICompressionProvider
     public string EncodingName => "gzip";
 
     /// <inheritdoc/>
-    public Stream CreateCompressionStream(Stream stream, CompressionLevel? compressionLevel) => new GZipStream(stream, CompressionLevel.Fastest, leaveOpen: true);
+    public Stream CreateCompressionStream(Stream stream, CompressionLevel? compressionLevel)
+        => new GZipStream(stream, CompressionLevel.Fastest, leaveOpen: true);
 
     /// <inheritdoc/>
     public Stream CreateDecompressionStream(Stream stream)

@@ -191,8 +191,8 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
             }
 
             using var either = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-            Task[] deletes = [.. new[] { before, own }.Select(key => ChangesAsync(
-                call with { Cancelled = either.Token }, new WatchQuery(KeyRange.Only(key.Key)) { HasPuts = false }, last.Header!.Revision).AnyAsync().AsTask())];
+            Task[] deletes = [.. new[] { before, own }.Select(key => new WatchQuery(KeyRange.Only(key.Key)) { HasPuts = false })
+                .Select(query => ChangesAsync(call with { Cancelled = either.Token }, query, last.Header!.Revision).AnyAsync().AsTask())];
             Task first = await Task.WhenAny(deletes);
             await either.CancelAsync();
             await Task.WhenAll(deletes).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

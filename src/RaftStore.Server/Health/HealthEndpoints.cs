@@ -1,5 +1,4 @@
 using System.Text;
-using RaftStore.Node;
 using RaftStore.Server.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;

@@ -73,7 +73,7 @@ internal sealed class ClientConnections
             new ClientTls(certificates, _readiness, _settings).AddTo(endpoint);
         }
 
-        endpoint.Use(next => connection => _readiness.Serving.IsCompleted || !Http2Detection.IsHttp2(connection)
+        endpoint.Use(next => connection => _readiness.IsServing || !Http2Detection.IsHttp2(connection)
             ? StartHttpAsync(connection, next) : StartWhenServingAsync(connection, next));
     }
 
@@ -106,8 +106,8 @@ internal sealed class ClientConnections
     /// <summary>A gRPC client sends calls on a connection as soon as the server has spoken. Until then it uses the other nodes.</summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        await _readiness.Serving.WaitAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (_readiness.Serving.IsCompleted ? StartHttpAsync(connection, next) : Task.CompletedTask);
+        await _readiness.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (_readiness.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
     }
 
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)

@@ -16,13 +16,16 @@ internal sealed class NodeReadiness(NodeHost host, IHostApplicationLifetime life
     private readonly TaskCompletionSource _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Completes once the node has caught up, or has found that there is no leader. It can serve stale reads then.</summary>
-    public Task Serving => _serving.Task;
+    public Task WaitUntilServingAsync(CancellationToken cancel) => _serving.Task.WaitAsync(cancel);
+
+    /// <summary>Whether <see cref="WaitUntilServingAsync"/> has completed.</summary>
+    public bool IsServing => _serving.Task.IsCompleted;
 
     /// <inheritdoc/>
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         lifetime.ApplicationStopping.Register(() => Notify("STOPPING=1"));
-        Replica replica = await host.Started.WaitAsync(stoppingToken);
+        Replica replica = await host.WaitUntilStartedAsync(stoppingToken);
         while (await replica.ConfirmReadAsync(host.Clock.NowMs + CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded)
         {
             await Task.Delay(PollIntervalMs, stoppingToken);

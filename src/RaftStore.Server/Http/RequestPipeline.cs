@@ -89,14 +89,9 @@ internal sealed class RequestPipeline
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             }
         }
-        catch (AccessDeniedException denied)
+        catch (Exception exception) when (exception is AccessDeniedException or RevisionCompactedException)
         {
-            problem = Permissions.Refuse(denied.IsKnown);
-            _failures.RefuseOrAbort(context, problem);
-        }
-        catch (RevisionCompactedException lost)
-        {
-            problem = Outcomes.Of(lost);
+            problem = exception is AccessDeniedException denied ? Permissions.Refuse(denied.IsKnown) : Outcomes.Of((RevisionCompactedException)exception);
             _failures.RefuseOrAbort(context, problem);
         }
         catch (BadHttpRequestException exception)

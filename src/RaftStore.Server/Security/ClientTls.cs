@@ -48,7 +48,7 @@ internal sealed class ClientTls(TlsFiles files, NodeReadiness readiness, ServerS
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
 
             // Until the node serves, HTTP/2 connections wait. Probes offer HTTP/1.1 too, and gRPC clients do not.
-            ApplicationProtocols = readiness.Serving.IsCompleted
+            ApplicationProtocols = readiness.IsServing
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),

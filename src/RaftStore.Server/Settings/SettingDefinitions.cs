@@ -98,10 +98,10 @@ internal static class SettingDefinitions
         new("client-connection-limit", "NUMBER", "The most connections of one address, 1 to 1000000. Further ones are closed at once. Default: no limit."),
         new("client-watch-limit", "NUMBER", "The most watches of one client, 1 to 1000000. Further ones get 429. Default: no limit."),
         new("connection-limit", "NUMBER",
-            "The most client connections at a time, 1 to 1000000. A further one replaces one of the address that holds the most, or is closed. Default: 16384."),
+            "The most client connections at a time, 1 to 1000000. Another replaces one of the address that holds the most, or is closed. Default: 16384."),
         new("etcd-api", "on|off", "Whether etcd's clients are served too, on the addresses of --listen. Default: on."),
         new("etcd-version", "X.Y.Z",
-            $"The version of etcd that clients are told, for tools that want a later one. It changes no behaviour. Default: {ServerSettings.DefaultEtcdVersion}."),
+            $"The version that clients are told, for tools that want a later etcd. It changes no behaviour. Default: {ServerSettings.DefaultEtcdVersion}."),
         new("etcd-progress-interval", "DURATION", "How often an idle watch of etcd's API reports its progress, if it asks for that: 100ms to 1h. Default: 2s."),
         new("enable-fault-injection", "",
             "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs "

@@ -125,7 +125,7 @@ public sealed class NodeHost : IAsyncDisposable
     public Replica? Replica => Running?.Replica;
 
     /// <summary>Completes with the node once it is there.</summary>
-    public Task<Replica> Started => _started.Task;
+    public Task<Replica> WaitUntilStartedAsync(CancellationToken cancel) => _started.Task.WaitAsync(cancel);
 
     /// <summary>How the node's memory is divided.</summary>
     internal MemoryBudget Budget { get; }

@@ -105,14 +105,14 @@ public sealed class HistoryCommandTests
         using var server = new ScriptedServer(request => request.Target.Contains("count_only", StringComparison.Ordinal)
             ? Reply.Json(200, """{"revision":4,"count":2}""")
             : request.Target.StartsWith("/v1/kv?", StringComparison.Ordinal)
-                ? Reply.Json(200, """{"revision":4,"count":0,"more":false,"items":[]}""")
+                ? Reply.Lines()
                 : Reply.Value("then", 3));
 
         Assert.Equal("then", (await Shell.RunAsync(server, "get", "k", "--revision", "4")).Text);
         Assert.Equal(0, (await Shell.RunAsync(server, "list", "p", "--revision", "4")).Code);
         Assert.Equal("2\n", (await Shell.RunAsync(server, "list", "--revision", "4", "--count")).Text);
 
-        Assert.Equal(["/v1/kv/k?revision=4", "/v1/kv?prefix=p&revision=4&limit=1000", "/v1/kv?count_only=true&revision=4"],
+        Assert.Equal(["/v1/kv/k?revision=4", "/v1/kv?prefix=p&revision=4", "/v1/kv?count_only=true&revision=4"],
             server.Requests.Select(request => request.Target));
     }
 

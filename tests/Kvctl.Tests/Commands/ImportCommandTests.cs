@@ -15,10 +15,9 @@ public sealed class ImportCommandTests
     [Fact]
     public async Task Export_Items_AreLinesThatImportReads()
     {
-        using var source = new ScriptedServer(_ => Reply.Json(200, """
-            {"revision":5,"count":2,"more":false,"items":[{"key":"YQ==","value":"MQo=","createRevision":2,"modRevision":2,"version":1},
-            {"key":"/w==","value":"AA==","createRevision":3,"modRevision":3,"version":1}]}
-            """));
+        using var source = new ScriptedServer(_ => Reply.Lines(
+            """{"key":"YQ==","value":"MQo=","createRevision":2,"modRevision":2,"version":1}""",
+            """{"key":"/w==","value":"AA==","createRevision":3,"modRevision":3,"version":1}"""));
         Shell.Ran exported = await Shell.RunAsync(source, "export", "");
         Assert.Equal((0, Lines), (exported.Code, exported.Text));
 

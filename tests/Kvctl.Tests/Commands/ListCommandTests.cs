@@ -5,29 +5,33 @@ namespace RaftStore.Kvctl.Tests.Commands;
 
 public sealed class ListCommandTests
 {
-    private const string First = """{"revision":9,"count":2,"more":true,"cursor":"c","items":[{"key":"YQ==","value":"MQoyXA==","createRevision":1,"modRevision":2,"version":2},{"key":"YgkA","value":"/w==","createRevision":3,"modRevision":3,"version":1}]}""";
-    private const string Last = """{"revision":9,"count":1,"more":false,"items":[{"key":"Yw==","value":"","createRevision":4,"modRevision":4,"version":1}]}""";
+    private static readonly string[] Items =
+    [
+        """{"key":"YQ==","value":"MQoyXA==","createRevision":1,"modRevision":2,"version":2}""",
+        """{"key":"YgkA","value":"/w==","createRevision":3,"modRevision":3,"version":1}""",
+        """{"key":"Yw==","value":"","createRevision":4,"modRevision":4,"version":1}""",
+    ];
 
     [Fact]
     public async Task List_Text_IsOneEscapedItemALine()
     {
-        using ScriptedServer server = TwoPages();
+        using ScriptedServer server = ThreeItems();
 
         Shell.Ran ran = await Shell.RunAsync(server, "list");
 
         Assert.Equal((0, "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n"), (ran.Code, ran.Text));
-        Assert.Equal(["/v1/kv?limit=1000", "/v1/kv?limit=1000&cursor=c"], server.Requests.Select(request => request.Target));
+        Assert.Equal("/v1/kv", Assert.Single(server.Requests).Target);
     }
 
     [Fact]
     public async Task List_KeysOnly_AsksForNoValues()
     {
-        using ScriptedServer server = TwoPages();
+        using ScriptedServer server = ThreeItems();
 
         Shell.Ran ran = await Shell.RunAsync(server, "list", "users/", "--keys-only", "--consistency", "stale");
 
         Assert.Equal("a\nb\\t\\u{0}\nc\n", ran.Text);
-        Assert.Equal("/v1/kv?prefix=users/&keys_only=true&consistency=stale&limit=1000", server.Requests[0].Target);
+        Assert.Equal("/v1/kv?prefix=users/&keys_only=true&consistency=stale", server.Requests[0].Target);
     }
 
     [Theory]
@@ -36,17 +40,17 @@ public sealed class ListCommandTests
     [InlineData("list --end b --reverse", "end=b&reverse=true")]
     public async Task List_RangeOrOrder_IsInTheRequest(string line, string query)
     {
-        using ScriptedServer server = TwoPages();
+        using ScriptedServer server = ThreeItems();
 
         await Shell.RunAsync(server, line.Split(' '));
 
-        Assert.Equal($"/v1/kv?{query}&limit=1000", server.Requests[0].Target);
+        Assert.Equal($"/v1/kv?{query}", server.Requests[0].Target);
     }
 
     [Fact]
     public async Task List_Json_IsOneDocument()
     {
-        using ScriptedServer server = TwoPages();
+        using ScriptedServer server = ThreeItems();
 
         Shell.Ran ran = await Shell.RunAsync(server, "list", "-o", "json");
 
@@ -57,17 +61,17 @@ public sealed class ListCommandTests
     }
 
     [Theory]
-    [InlineData("1", "a\t1\\n2\\\\\n", 1)]
-    [InlineData("2", "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\n", 1)]
-    [InlineData("3", "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n", 2)]
-    public async Task List_Limit_IsExact(string limit, string expected, int requests)
+    [InlineData("1", "a\t1\\n2\\\\\n")]
+    [InlineData("2", "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\n")]
+    [InlineData("3", "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n")]
+    public async Task List_Limit_IsExact(string limit, string expected)
     {
-        using ScriptedServer server = TwoPages();
+        using ScriptedServer server = ThreeItems();
 
         Shell.Ran ran = await Shell.RunAsync(server, "list", "--limit", limit);
 
         Assert.Equal(expected, ran.Text);
-        Assert.Equal(requests, server.Requests.Count);
+        Assert.Equal($"/v1/kv?limit={limit}", Assert.Single(server.Requests).Target);
     }
 
     [Fact]
@@ -85,12 +89,35 @@ public sealed class ListCommandTests
     [Fact]
     public async Task List_RevisionCompactedMidway_ExitsWith4()
     {
-        using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Json(200, First) : Reply.Problem(410, "compacted", null));
+        using var server = new ScriptedServer(_ => Reply.Lines(Items[0], """{"error":{"type":"urn:raftstore:error:compacted","title":"T","status":410}}"""));
 
         Shell.Ran ran = await Shell.RunAsync(server, "list", "--keys-only");
 
-        Assert.Equal((4, "a\nb\\t\\u{0}\n"), (ran.Code, ran.Text));
+        Assert.Equal(4, ran.Code);
     }
 
-    private static ScriptedServer TwoPages() => new((_, before) => Reply.Json(200, before == 0 ? First : Last));
+    [Theory]
+    [InlineData("list", "/v1/kv?start=a%00&revision=9&min_revision=9")]
+    [InlineData("list --reverse --limit 3", "/v1/kv?end=a&reverse=true&revision=9&min_revision=9&limit=2")]
+    public async Task List_ConnectionBreaksWithinALine_ContinuesAtTheSameRevision(string line, string resumed)
+    {
+        Reply whole = Reply.Lines(Items[..2]);
+        using var server = new ScriptedServer((_, before) => before == 0 ? whole.CutAt(whole.Bytes.Length - 5) : Reply.Lines(Items[1..]));
+
+        Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
+
+        Assert.Equal((0, "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n"), (ran.Code, ran.Text));
+        Assert.Equal(resumed, server.Requests[1].Target);
+    }
+
+    [Fact]
+    public async Task List_ConnectionAlwaysBreaks_GivesUp()
+    {
+        Reply whole = Reply.Lines(Items[0]);
+        using var server = new ScriptedServer(_ => whole.CutAt(whole.Bytes.Length - 5));
+
+        Assert.Equal((4, 3), ((await Shell.RunAsync(server, "list")).Code, server.Requests.Count));
+    }
+
+    private static ScriptedServer ThreeItems() => new(_ => Reply.Lines(Items));
 }

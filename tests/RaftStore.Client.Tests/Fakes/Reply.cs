@@ -16,6 +16,9 @@ internal sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang
     public static Reply Value(string value, long modRevision, params string[] headers) => Build(200, Encoding.UTF8.GetBytes(value), [
         "RaftStore-Create-Revision: 1", $"RaftStore-Mod-Revision: {modRevision}", "RaftStore-Version: 2", "RaftStore-Revision: 9", .. headers]);
 
+    /// <summary>A list at revision 9, with one JSON object on each line.</summary>
+    public static Reply Lines(params string[] lines) => Json(200, string.Concat(lines.Select(line => line + "\n")), "RaftStore-Revision: 9");
+
     public static Reply Binary(byte[] body, params string[] headers) => Build(200, body, headers);
 
     public static Reply NotFound(params string[] headers) =>

@@ -31,22 +31,24 @@ internal sealed class ServerProcess : IDisposable
 
     public bool HasExited => _process.HasExited;
 
+    public int Id => _process.Id;
+
     /// <summary>Starts the server.</summary>
     /// <param name="runner">A program that runs the server, with its arguments; may be empty. It must replace itself with the server.</param>
     public static ServerProcess Start(IEnumerable<string> arguments, IReadOnlyList<string>? runner = null)
-        => StartProgram(ServerProgram.DllPath, arguments, runner ?? []);
+        => StartProgram([.. runner ?? [], ServerProgram.DotnetPath, ServerProgram.DllPath, .. arguments]);
 
     /// <summary>Runs <c>kvctl</c> and waits for it to end.</summary>
     public static async Task<(int Code, string Output)> KvctlAsync(params string[] arguments)
     {
-        using ServerProcess kvctl = StartProgram(ServerProgram.KvctlPath, arguments, []);
+        using ServerProcess kvctl = StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath, .. arguments]);
         int code = await kvctl.ExitCodeAsync();
         return (code, kvctl.Output);
     }
 
-    private static ServerProcess StartProgram(string program, IEnumerable<string> arguments, IReadOnlyList<string> runner)
+    /// <summary>Starts any program, given with its arguments.</summary>
+    public static ServerProcess StartProgram(IReadOnlyList<string> command)
     {
-        string[] command = [.. runner, ServerProgram.DotnetPath, program, .. arguments];
         var start = new ProcessStartInfo(command[0], command.Skip(1)) { RedirectStandardOutput = true, RedirectStandardError = true };
         return new ServerProcess(Process.Start(start)!);
     }

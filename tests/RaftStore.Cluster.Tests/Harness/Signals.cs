@@ -6,6 +6,7 @@ namespace RaftStore.Cluster.Tests.Harness;
 /// <summary>Signals, which the BCL can receive but not send.</summary>
 internal static partial class Signals
 {
+    public const int Hangup = 1;
     public const int Interrupt = 2;
     public const int Kill = 9;
     public const int Terminate = 15;

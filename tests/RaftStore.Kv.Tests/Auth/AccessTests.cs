@@ -16,6 +16,7 @@ public sealed class AccessTests
 
     public AccessTests()
     {
+        Apply(new UpgradeRulesCommand(RulesVersion.Latest).Encode().ToArray());
         Apply(PutCommand.Encode("a/1"u8, "old"u8));
         Apply(PutCommand.Encode("b/1"u8, "old"u8));
         Change(isEnabled: true, Role("reads-a", "a/", KeyAccess.Read), Role("writes-a", "a/", KeyAccess.Write),
@@ -31,7 +32,7 @@ public sealed class AccessTests
         { "put and tell the old value", Both, KvStatus.Done },
         { "put if it exists", Writer, KvStatus.Forbidden },
         { "put if it exists", Both, KvStatus.Done },
-        { "keep the value", Writer, KvStatus.Forbidden },
+        { "keep the value", Writer, KvStatus.Done },
         { "delete", Reader, KvStatus.Forbidden },
         { "delete", Writer, KvStatus.Done },
         { "delete if it exists", Writer, KvStatus.Forbidden },

@@ -131,7 +131,8 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     /// <summary>Wraps some requests in a fence, an idempotency key and an account.</summary>
     internal static Gen<byte[]> Guarded(Gen<byte[]> request)
     {
-        Gen<string> keys = Gen.Frequency((1, Name), (3, Gen.Select(LeaseId, Positive, (session, sequence) => new SessionKey(session, sequence).ToString())));
+        Gen<string> keys = Gen.Frequency(
+            (1, Name.Where(OnceCommand.IsKey)), (3, Gen.Select(LeaseId, Positive, (session, sequence) => new SessionKey(session, sequence).ToString())));
         Gen<long> accounts = Gen.Frequency((5, Gen.Const(Root)), (4, Gen.Const(3L)), (4, Gen.Long[1, 7]), (1, Positive));
         Gen<byte[]> fenced = Gen.Frequency(
             (12, request), (1, Gen.Select(request, Lock, Positive, (inner, name, token) => FencedCommand.Encode(name, token, inner).ToArray())));

@@ -125,7 +125,7 @@ public sealed class FormationProtocolTests
         Assert.Null(world["n2"].Disk);
         Assert.Contains("is empty", world["n2"].StopReason, StringComparison.Ordinal);
         Assert.Contains($"cluster {cluster} already has a member named n2", world["n2"].StopReason, StringComparison.Ordinal);
-        Assert.Contains("--join", world["n2"].StopReason, StringComparison.Ordinal);
+        Assert.Contains("kvctl member replace", world["n2"].StopReason, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -106,9 +106,11 @@ public sealed class ClusterApiTests(OneNode node)
     public async Task Health_OfAReadyNode_IsOk(string path)
     {
         Assert.Equal("ok\n", await node.Client.GetStringAsync(path));
-        JsonObject verbose = await OneNode.JsonAsync(await node.Client.GetAsync(path + "?verbose"));
-        Assert.NotEmpty(verbose["checks"]!.AsArray());
-        Assert.All(verbose["checks"]!.AsArray(), check => Assert.True((bool)check!["ok"]!));
+        Assert.Matches(@"^(\[\+\]\w+ ok\n)+ok\n$", await node.Client.GetStringAsync(path + "?verbose"));
+
+        // etcd 3.5.30 has these paths and parameters, and manifests use them.
+        Assert.Equal("ok\n", await node.Client.GetStringAsync(path + "/serializable_read"));
+        Assert.DoesNotContain("serializable", await node.Client.GetStringAsync(path + "?verbose&exclude=serializable_read&x=1"), StringComparison.Ordinal);
         Assert.Equal(HttpStatusCode.OK, (await node.SendAsync(HttpMethod.Head, path)).StatusCode);
     }
 

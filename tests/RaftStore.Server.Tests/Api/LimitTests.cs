@@ -94,8 +94,10 @@ public sealed class LimitTests(OneNode node)
     [InlineData("evil.example", false)]
     [InlineData("localhost.evil.example", false)]
     [InlineData("store.example.evil", false)]
-    [InlineData("10.0.0.1", false)]
-    [InlineData("", false)]
+    [InlineData("10.0.0.1.evil.example", false)]
+    [InlineData("10.0.0.1", true)]
+    [InlineData("[fd00::1]:7400", true)]
+    [InlineData("", true)]
     public async Task HostHeader_NotInTheList_IsRefused(string host, bool allowed)
     {
         RawAnswer answer = await node.RawAsync($"PUT /v1/kv/host HTTP/1.1\r\nHost: {host}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx");
@@ -115,8 +117,21 @@ public sealed class LimitTests(OneNode node)
     {
         Assert.Equal(400, (await node.RawAsync("GET /livez HTTP/1.1\r\nConnection: close\r\n\r\n")).Status);
         Assert.Equal(400, (await node.RawAsync("GET /livez HTTP/1.1\r\nHost: localhost\r\nHost: localhost\r\nConnection: close\r\n\r\n")).Status);
-        ProblemAssert.Is(ProblemType.HostNotAllowed, await node.RawAsync("GET /livez HTTP/1.0\r\n\r\n"), isWrite: false);
     }
+
+    // A kubelet names the pod's address, Prometheus the service, and HAProxy 2.6 nothing.
+    [Theory]
+    [InlineData("GET /livez HTTP/1.0\r\n")]
+    [InlineData("GET /v1/status HTTP/1.0\r\n")]
+    [InlineData("GET /readyz HTTP/1.1\r\nHost: store.test\r\n")]
+    [InlineData("GET /health HTTP/1.1\r\nHost: store.test\r\n")]
+    [InlineData("GET /metrics HTTP/1.1\r\nHost: store.test\r\n")]
+    [InlineData("GET /version HTTP/1.1\r\nHost: store.test\r\n")]
+    public async Task Probe_ByAnyName_IsServed(string head) => Assert.Equal(200, (await node.RawAsync(head + "Connection: close\r\n\r\n")).Status);
+
+    // nginx 1.22 speaks HTTP/1.0 to its upstream by default, and then sends no Content-Length for an empty body.
+    [Fact]
+    public async Task Post_Http10WithoutALength_HasAnEmptyBody() => Assert.Equal(200, (await node.RawAsync("POST /v3/lease/leases HTTP/1.0\r\n\r\n")).Status);
 
     [Fact]
     public async Task Garbage_OnThePort_ChangesNothing()

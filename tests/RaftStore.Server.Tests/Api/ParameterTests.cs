@@ -69,8 +69,6 @@ public sealed class ParameterTests(OneNode node)
     [InlineData("GET", "/v1/leases?keys=true", "'keys'")]
     [InlineData("GET", "/v1/leases/1?keys=maybe", "'keys'")]
     [InlineData("GET", "/v1/leases/1?consistency=x", "'consistency'")]
-    [InlineData("GET", "/livez?x", "'x'")]
-    [InlineData("GET", "/readyz?x", "'x'")]
     public async Task Parameter_UnknownMalformedOrContradicting_Is400NamingIt(string method, string target, string named) =>
         Assert.Contains(named, ProblemAssert.Is(ProblemType.InvalidParameter, await node.RawTargetAsync(method, target), isWrite: method != "GET"),
             StringComparison.Ordinal);

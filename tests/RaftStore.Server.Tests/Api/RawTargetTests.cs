@@ -144,28 +144,25 @@ public sealed class RawTargetTests(OneNode node)
     }
 
     [Fact]
-    public async Task Key_LongestIsServed_OneByteMoreIsRefused()
+    public async Task Key_AsLongAsTheRequestLineAllows_IsServed()
     {
-        string longest = string.Concat(Enumerable.Repeat("%C3", 4096));
-        string base64 = Base64Url.EncodeToString(Enumerable.Repeat((byte)0xC3, 4096).ToArray());
+        string base64 = Base64Url.EncodeToString(Enumerable.Repeat((byte)0xC3, 10_000).ToArray());
 
-        Assert.Equal(200, (await node.RawTargetAsync("PUT", "/v1/kv/" + longest, "long")).Status);
+        Assert.Equal(200, (await node.RawTargetAsync("PUT", "/v1/kv/" + string.Concat(Enumerable.Repeat("%C3", 10_000)), "long")).Status);
         Assert.Equal("long", (await node.RawTargetAsync("GET", "/v1/kv?key64=" + base64)).Text);
-        ProblemAssert.Is(ProblemType.InvalidKey, await node.RawTargetAsync("PUT", "/v1/kv/" + longest + "x"), isWrite: true);
-        ProblemAssert.Is(ProblemType.InvalidKey, await node.RawTargetAsync("GET", "/v1/kv?key64=" + Base64Url.EncodeToString(new byte[4097])), isWrite: false);
     }
 
     [Fact]
     public async Task RequestLine_Above32KiB_Is414()
     {
-        string start = string.Concat(Enumerable.Repeat("%C3", 4096));
+        string start = string.Concat(Enumerable.Repeat("%C4", 4096));
         string query = $"start={start}&end={start}z";
         string filler = new('&', (32 << 10) - "GET /v1/kv? HTTP/1.1\r\n".Length - query.Length);
 
         RawAnswer full = await node.RawTargetAsync("GET", $"/v1/kv?{query}{filler}");
         RawAnswer over = await node.RawTargetAsync("GET", $"/v1/kv?{query}{filler}&");
 
-        ProblemAssert.Is(ProblemType.InvalidParameter, full, isWrite: false);
+        Assert.Equal(200, full.Status);
         Assert.Equal(414, over.Status);
     }
 

@@ -25,7 +25,7 @@ public sealed class SettingsApiTests : IAsyncLifetime
     [Fact]
     public async Task Get_NewCluster_ShowsAllSettings()
     {
-        const string Fresh = """{"quotaBytes":704643072,"keyBytesMax":4096,"valueBytesMax":1048576,"rangeKeysMax":"""
+        const string Fresh = """{"quotaBytes":704643072,"keyBytesMax":65536,"valueBytesMax":1572864,"rangeKeysMax":"""
             + """0,"historyAge":"none","historyPercent":25,"historyRevisionsMin":1000,"readOnly":0,"clientLeasesMax":0}""";
 
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path));
@@ -109,8 +109,8 @@ public sealed class SettingsApiTests : IAsyncLifetime
     [Fact]
     public async Task ValueLimit_ChangedForTheCluster_TakesEffect()
     {
-        await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("v", (1 << 20) + 1));
-        Assert.Contains("valueBytesMax", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("v", (1 << 20) + 1, chunked: true)),
+        await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("v", (3 << 19) + 1));
+        Assert.Contains("valueBytesMax", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("v", (3 << 19) + 1, chunked: true)),
             StringComparison.Ordinal);
         await PatchAsync("""{"valueBytesMax":2097152}""");
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("v", 2 << 20)).StatusCode);

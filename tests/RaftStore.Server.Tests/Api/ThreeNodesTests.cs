@@ -46,8 +46,10 @@ public sealed class ThreeNodesTests
         await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.GetAsync("/v1/kv?consistency=stale"));
         await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.GetAsync("/v1/cluster"));
         using HttpResponseMessage ready = await server.Client.GetAsync("/readyz?verbose");
-        await ProblemAssert.IsAsync(ProblemType.NotReady, ready);
-        Assert.Contains((await OneNode.JsonAsync(ready))["checks"]!.AsArray(), check => (string?)check!["name"] == "formed" && !(bool)check["ok"]!);
+        Assert.Equal(503, (int)ready.StatusCode);
+        Assert.StartsWith(
+            "[+]running ok\n[+]data_corruption ok\n[-]serializable_read failed: ", await ready.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        await ProblemAssert.IsAsync(ProblemType.NotReady, await server.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await server.Client.GetStringAsync("/livez"));
         Assert.Contains("raftstore_formed 0\n", await server.Client.GetStringAsync("/metrics"), StringComparison.Ordinal);
     }

@@ -204,7 +204,7 @@ public sealed class TransactionApiTests(OneNode node)
     [Fact]
     public async Task Limits_AreThoseOfAPut()
     {
-        await IsRefusedAsync(ProblemType.InvalidKey, "1 to 4096 bytes", """{"success":[{"put":{"key":"","value":""}}]}""");
+        await IsRefusedAsync(ProblemType.InvalidKey, "1 to 65536 bytes", """{"success":[{"put":{"key":"","value":""}}]}""");
         await IsRefusedAsync(ProblemType.InvalidKey, "at least 1 byte", """{"success":[{"get":{"key":""}}]}""");
         await IsRefusedAsync(ProblemType.ValueTooLarge, "--value-limit",
             $$$"""{"encoding":"utf8","success":[{"put":{"key":"a","value":"{{{new string('x', OneNode.ValueBytesMax + 1)}}}"}}]}""");

@@ -68,14 +68,19 @@ public sealed class CallMemoryTests
     }
 
     [Fact]
-    public async Task Request_CompressedOrLongAndOpenToAnybody_IsRefused()
+    public async Task Request_TooLongOnceDecompressedOrLongAndOpenToAnybody_IsRefused()
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
         PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[100_000] };
         AuthenticateRequest login = new() { Name = "root", Password = new string('x', 100_000) };
+        Metadata gzip = [new("grpc-internal-encoding-request", "gzip")];
 
-        Assert.Equal(StatusCode.Unimplemented, (await etcd.RefusalAsync(EtcdMethods.Put, put, [new("grpc-internal-encoding-request", "gzip")])).Code);
+        await etcd.CallAsync(EtcdMethods.Put, put, gzip);
+
+        Assert.Equal(100_000, (await etcd.ListAsync("k")).Kvs![0].Value.Length);
+        Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Put, put with { Value = new byte[40 << 20] }, gzip)).Message);
+        Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login, gzip)).Message);
         Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login)).Message);
     }
 

@@ -52,6 +52,17 @@ internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, 
         where TResponse : class
         => _channel.CreateCallInvoker().AsyncDuplexStreamingCall(method, null, new CallOptions(headers, cancellationToken: _deadline.Token));
 
+    /// <summary>Calls a method that streams its responses, and returns them all.</summary>
+    public async Task<List<TResponse>> ReadAllAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request)
+        where TRequest : class
+        where TResponse : class
+    {
+        using AsyncDuplexStreamingCall<TRequest, TResponse> call = Open(method);
+        await call.RequestStream.WriteAsync(request);
+        await call.RequestStream.CompleteAsync();
+        return await call.ResponseStream.ReadAllAsync().ToListAsync();
+    }
+
     /// <summary>Writes a key.</summary>
     /// <returns>The revision.</returns>
     public async Task<long> PutAsync(string key, string value, long lease = 0) =>

@@ -150,30 +150,42 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable
         Assert.Equal((StatusCode.FailedPrecondition, "etcdserver: authentication is not enabled"),
             await _etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "x" }));
 
+    // etcdctl 3.4.23 names its first endpoint to every node, and a load balancer passes its own name on.
     [Fact]
-    public async Task AnyCall_ForeignHost_IsRefused()
+    public async Task AnyCall_ForeignHost_IsServed()
     {
         using HttpRequestMessage request = new(HttpMethod.Post, node.BaseAddress + "etcdserverpb.KV/Range")
         {
             Version = new Version(2, 0),
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new ByteArrayContent([0, 0, 0, 0, 0]),
+            Content = new ByteArrayContent([0, 0, 0, 0, 3, 0x0A, 1, (byte)'a']),
         };
         request.Content.Headers.ContentType = new("application/grpc");
-        request.Headers.Host = "evil.example";
+        request.Headers.Host = "etcd.default.svc:2379";
 
         using HttpResponseMessage answer = await node.Client.SendAsync(request);
 
-        Assert.Equal($"{(int)StatusCode.PermissionDenied}", answer.Headers.GetValues("grpc-status").Single());
+        Assert.Equal("0", answer.TrailingHeaders.GetValues("grpc-status").Single());
     }
 
-    // Kubernetes asks for this one first, and uses Range if it is missing.
+    // As in rpc.proto of etcd 3.7. Kubernetes 1.37 asks for this first.
     [Fact]
-    public async Task RangeStream_IsUnimplemented()
+    public async Task RangeStream_ManyKeys_OnlyTheLastMessageHasHeaderAndCount()
     {
-        Method<RangeRequest, RangeResponse> method = new(
-            MethodType.Unary, "etcdserverpb.KV", "RangeStream", EtcdMethods.Range.RequestMarshaller, EtcdMethods.Range.ResponseMarshaller);
+        string prefix = OneNode.Key();
+        await Task.WhenAll(Enumerable.Range(10, 40).Select(i => _etcd.PutAsync($"{prefix}/{i}", new string('x', 100_000))));
+        RangeRequest request = new() { Key = Bytes(prefix + "/"), RangeEnd = Bytes(prefix + "0"), Limit = 39 };
 
-        Assert.Equal(StatusCode.Unimplemented, (await _etcd.RefusalAsync(method, new RangeRequest { Key = Bytes("a") })).Code);
+        List<RangeResponse> parts = [.. (await _etcd.ReadAllAsync(EtcdMethods.RangeStream, request)).Select(part => part.RangeResponse!)];
+
+        Assert.Equal(Enumerable.Range(10, 39).Select(i => $"{prefix}/{i}"), parts.SelectMany(part => part.Kvs ?? []).Select(key => Text(key.Key)));
+        Assert.True(parts.Count > 1);
+        Assert.All(parts[..^1], part => Assert.Equal((null, false, 0), (part.Header, part.More, part.Count)));
+        Assert.Equal((true, 40), (parts[^1].More, parts[^1].Count));
+        Assert.NotNull(parts[^1].Header);
+        foreach (RangeRequest other in new[] { request with { SortOrder = SortOrder.Descend }, request with { MinModRevision = 1 } })
+        {
+            Assert.Equal(StatusCode.Unimplemented, (await _etcd.RefusalAsync(EtcdMethods.RangeStream, other)).Code);
+        }
     }
 }

@@ -69,6 +69,9 @@ public sealed class EtcdMaintenanceTests
         long revision = await etcd.PutAsync("k", new string('v', 95_000));
         Assert.True(await server.HasMetricAsync("raftstore_quota_alarm{group=\"0\"} 1"));
         Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync("/health")).StatusCode);
+
+        // etcdctl 3.5 calls a member with any alarm unhealthy.
+        Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
         await AssertNoSpaceAsync(etcd, 10_000);
         await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k") });
         await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision + 1, Physical = true });

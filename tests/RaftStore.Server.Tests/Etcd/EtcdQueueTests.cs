@@ -59,17 +59,20 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable
         string name = OneNode.Key();
         LockResponse first = await _etcd.CallAsync(EtcdMethods.Lock, new LockRequest { Name = Bytes(name) });
         LockRequest request = new() { Name = Bytes(name), Lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id };
-        Task<LockResponse> staying = _etcd.CallAsync(EtcdMethods.Lock, request);
-        long created = (await WaiterAsync(key => key.Version == 1)).CreateRevision;
-        Task<LockResponse> gone;
+        Task<LockResponse> gone, staying;
+        long entered;
         using (EtcdCaller other = new(node.BaseAddress))
         {
             gone = other.CallAsync(EtcdMethods.Lock, request);
-            await WaiterAsync(key => key.Version == 2);
+            entered = (await WaiterAsync(key => key.Version == 1)).CreateRevision;
+            staying = _etcd.CallAsync(EtcdMethods.Lock, request);
+
+            // The third request is the one for the metrics.
+            await TestServer.UntilAsync(() => node.Server.HasMetricAsync("raftstore_http_requests_in_flight 3"), "both calls wait");
         }
 
         await Assert.ThrowsAsync<RpcException>(() => gone);
-        KeyValue again = await WaiterAsync(key => key.CreateRevision > created);
+        KeyValue again = await WaiterAsync(key => key.CreateRevision > entered);
         await _etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
 
         Assert.Equal(Text(again.Key), Text((await staying).Key));
@@ -119,5 +122,34 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable
         await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
 
         Assert.Equal("mutex: session is expired", (await waiting).Message);
+    }
+
+    [Fact]
+    public async Task Lock_TwiceWithOneLease_WritesOnce()
+    {
+        long lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id;
+        LockRequest request = new() { Name = Bytes(OneNode.Key()), Lease = lease };
+
+        LockResponse first = await _etcd.CallAsync(EtcdMethods.Lock, request);
+        LockResponse second = await _etcd.CallAsync(EtcdMethods.Lock, request);
+
+        Assert.Equal(Text(first.Key), Text(second.Key));
+        Assert.Equal(1, Assert.Single((await _etcd.ListAsync(Text(first.Key))).Kvs!).Version);
+    }
+
+    [Fact]
+    public async Task Observe_ManyValuesAtOnce_SendsEach()
+    {
+        ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
+        LeaderKey leader = (await _etcd.CallAsync(EtcdMethods.Campaign, new CampaignRequest { Name = name, Value = Bytes("first") })).Leader!;
+        using var observer = _etcd.Open(EtcdMethods.Observe);
+        await observer.RequestStream.WriteAsync(new LeaderRequest { Name = name });
+        await observer.RequestStream.CompleteAsync();
+        Assert.Equal("first", Text((await NextAsync(observer)).Kv!.Value));
+
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(
+            i => _etcd.CallAsync(EtcdMethods.Proclaim, new ProclaimRequest { Leader = leader, Value = Bytes($"{i}") })));
+
+        Assert.Equal(Enumerable.Range(2, 20), await observer.ResponseStream.ReadAllAsync().Take(20).Select(seen => (int)seen.Kv!.Version).ToListAsync());
     }
 }

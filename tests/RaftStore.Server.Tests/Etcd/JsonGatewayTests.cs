@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
 using Grpc.Core;
@@ -73,17 +74,71 @@ public sealed class JsonGatewayTests(OneNode node)
     [Fact]
     public async Task VersionAndHealth_AnswerLikeEtcd()
     {
+        // kubeadm 1.34.3 wants 3.5.24 or later. The limit moves with each release.
         JsonNode version = JsonNode.Parse(await node.Client.GetStringAsync("/version"))!;
-        Assert.All(["etcdserver", "etcdcluster"], name => Assert.InRange(Version.Parse((string)version[name]!), new Version(3, 5, 13), new Version(3, 6)));
-        Assert.Equal("""{"health":"true"}""", await node.Client.GetStringAsync("/health"));
+        Assert.Equal(("3.5.30", "3.5.0"), ((string?)version["etcdserver"], (string?)version["etcdcluster"]));
+        Assert.Equal("""{"health":"true","reason":""}""", await node.Client.GetStringAsync("/health"));
+
+        await using TestServer later = await TestServer.StartReadyAsync(("etcd-version", "3.6.5"));
+        Assert.Equal("""{"etcdserver":"3.6.5","etcdcluster":"3.6.0","storage":"3.6.0"}""", await later.Client.GetStringAsync("/version"));
+        Assert.Equal("3.6.5", (string?)(await OneNode.JsonAsync(await later.Client.PostAsync("/v3/maintenance/status", content: null)))["version"]);
     }
 
-    [Fact]
-    public async Task Request_UnknownField_IsNamed()
+    // All of this is valid by protobuf's JSON mapping, and etcd 3.5.30 takes it.
+    [Theory]
+    [InlineData("""{"key":"bWFwcGluZw==","rangeEnd":"bWFwcGluaA==","keys_only":true}""")]
+    [InlineData("""{"key":"bWFwcGluZw==","other":{"a":[1]},"keysOnly":true}""")]
+    [InlineData("""{"key":"bWFwcGluZw==","limit":null,"sort_order":null,"count_only":null,"range_end":null,"keys_only":true}""")]
+    [InlineData("""{"key":"bWFwcGluZw==","limit":"5","revision":0,"sort_order":1,"sortTarget":"KEY","keys_only":true}""")]
+    public async Task Request_AnyFormOfTheMapping_IsRead(string body)
     {
-        using HttpResponseMessage answer = await node.Client.PostAsync("/v3/kv/range", new StringContent("{\"kye\":\"YQ==\"}"));
+        await node.Client.PutAsync("/v1/kv/mapping", new StringContent("v"));
 
-        Assert.Equal((400, "unknown field \"kye\""), ((int)answer.StatusCode, (string?)(await OneNode.JsonAsync(answer))["error"]));
+        JsonNode key = Assert.Single((await OneNode.JsonAsync(await node.Client.PostAsync("/v3/kv/range", new StringContent(body))))["kvs"]!.AsArray())!;
+
+        Assert.Equal(("bWFwcGluZw==", null), ((string?)key["key"], key["value"]));
+    }
+
+    // APISIX's client lists leases so.
+    [Theory]
+    [InlineData("maintenance/status", "dbSizeQuota")]
+    [InlineData("maintenance/hashkv", "hash_revision")]
+    [InlineData("maintenance/hash", "hash")]
+    [InlineData("cluster/member/list", "members")]
+    [InlineData("lease/leases", "header")]
+    public async Task Request_NoBody_IsOneWithoutFields(string path, string field)
+        => Assert.NotNull((await OneNode.JsonAsync(await node.Client.PostAsync("/v3/" + path, content: null)))[field]);
+
+    // etcd3gw 2.4.2 parses each HTTP chunk as one document. APISIX's client compares error.http_code with a number.
+    [Fact]
+    public async Task Watch_UntilTheNodeStops_IsOneChunkForEachMessage()
+    {
+        TestServer server = await TestServer.StartReadyAsync();
+        const string Body = """{"create_request":{"key":"aw=="}}""";
+        using TcpClient client = new("127.0.0.1", server.BaseAddress.Port) { ReceiveTimeout = 60_000 };
+        await client.GetStream().WriteAsync(
+            Encoding.ASCII.GetBytes($"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {Body.Length}\r\n\r\n{Body}"));
+        using StreamReader response = new(client.GetStream());
+        Assert.Contains("X-Accel-Buffering: no", Enumerable.InfiniteSequence(0, 1).Select(_ => response.ReadLine()).TakeWhile(line => line != "").ToList());
+        Assert.True((bool)NextChunk()["result"]!["created"]!);
+
+        foreach (int bytes in new[] { 10, 3500, 1_000_000 })
+        {
+            await server.Client.PutAsync("/v1/kv/k", new ByteArrayContent(new byte[bytes]));
+            Assert.Equal(bytes, Convert.FromBase64String((string)NextChunk()["result"]!["events"]![0]!["kv"]!["value"]!).Length);
+        }
+
+        await server.DisposeAsync();
+        JsonNode error = NextChunk()["error"]!;
+        Assert.Equal((14, 14, 503), ((int)error["code"]!, (int)error["grpc_code"]!, (int)error["http_code"]!));
+        Assert.All(["message", "http_status"], name => Assert.NotEmpty((string)error[name]!));
+
+        JsonNode NextChunk()
+        {
+            char[] chunk = new char[Convert.ToInt32(response.ReadLine(), 16) + 2];
+            response.ReadBlock(chunk);
+            return JsonNode.Parse(new string(chunk))!;
+        }
     }
 
     [Fact]

@@ -231,8 +231,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime, IDisposable
             if (gateway is not null)
             {
                 encoded.Clear();
-                using Utf8JsonWriter writer = new(encoded);
-                EtcdJson.Write(writer, message);
+                EtcdJson.Write(encoded, message);
                 string json = Encoding.UTF8.GetString(encoded.WrittenSpan);
                 foreach (string body in Vary(json, seen).Prepend(json))
                 {

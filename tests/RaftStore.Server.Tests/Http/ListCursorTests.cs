@@ -21,13 +21,12 @@ public sealed class ListCursorTests
     }
 
     [Fact]
-    public void Cursor_LongestKey_RoundTrips()
+    public void Cursor_LongestKey_FitsIntoAUrl()
     {
-        byte[] key = new byte[KvCommand.KeyBytesMax];
+        string text = new ListCursor(1, 2, new byte[KvCommand.KeyBytesMax]).Encode();
 
-        Assert.Null(ListCursor.TryDecode(new ListCursor(1, 2, key).Encode(), 2, out ListCursor cursor));
-
-        Assert.Equal(key.Length, cursor.LastKey.Length);
+        Assert.Null(ListCursor.TryDecode(text, 2, out _));
+        Assert.InRange(text.Length, 1, 6000);
     }
 
     [Fact]

@@ -38,12 +38,15 @@ public sealed class PeerInquiryTests
             Expect = 3,
             Founders = FoundingList.Create([("n1", "a:1"), ("n2", "b:2")]),
             IsFirm = true,
+            UnservedAddresses = ["fd00::2"],
+            ExpectsAsker = true,
         };
 
         NodeSighting heard = Introduction.Read(Introduction.Describe(said, HandshakeRules.VersionMax));
 
         Assert.True(FoundingList.AreEqual(said.Founders, heard.Founders!));
-        Assert.Equal(said, heard with { Founders = said.Founders });
+        Assert.Equal(said.UnservedAddresses, heard.UnservedAddresses);
+        Assert.Equal(said, heard with { Founders = said.Founders, UnservedAddresses = said.UnservedAddresses });
     }
 
     [Fact]

@@ -79,5 +79,5 @@ public sealed class SmallPartsTests
     public void PeerAddress_Malformed_IsRefused(string text) => Assert.Throws<FormatException>(() => PeerAddress.Parse(text));
 
     [Fact]
-    public void PeerAddress_Name_IsResolved() => Assert.True(IPAddress.IsLoopback(PeerAddress.Parse("localhost:1").Resolve().Address));
+    public void PeerAddress_Name_IsResolved() => Assert.Contains(new IPEndPoint(IPAddress.Loopback, 1), PeerAddress.Parse("localhost:1").Resolve());
 }

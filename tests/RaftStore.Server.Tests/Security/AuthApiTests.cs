@@ -136,7 +136,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = EtcdCaller.Bytes($"app/{_ada}") } });
         Assert.False((await EtcdCaller.NextAsync(watch)).Canceled);
 
-        await etcd.CallAsync(EtcdMethods.UserChangePassword, new AuthNameRequest { Name = _ada, Password = "new" }, token);
+        await etcd.CallAsync(EtcdMethods.UserChangePassword, new UserChangePasswordRequest { Name = _ada, Password = "new" }, token);
         Assert.Equal(200, await AskAsync("PUT", $"/v1/kv/app/{_ada}", "1", Root));
 
         Assert.Single((await EtcdCaller.NextAsync(watch)).Events!);
@@ -264,14 +264,14 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "app/x"u8.ToArray() } });
         await EtcdCaller.NextAsync(stream);
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "other"u8.ToArray() } });
-        Assert.Equal("etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
+        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
 
         await DoneAsync("PUT", "/v1/kv/app/x", "seen", Root);
         Assert.Single((await EtcdCaller.NextAsync(stream)).Events!);
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
         await DoneAsync("PUT", "/v1/kv/app/x", "unseen", Root);
 
-        Assert.Equal("etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
+        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
         string read = await lines.ReadToEndAsync();
         Assert.Contains(Convert.ToBase64String("seen"u8), read, StringComparison.Ordinal);
         Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read, StringComparison.Ordinal);

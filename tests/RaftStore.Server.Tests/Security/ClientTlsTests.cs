@@ -119,7 +119,7 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public void Certificate_ReplacedByAnExpiredOne_Stays()
     {
-        using TlsFiles files = new(_authority.Issue("server", "localhost"), "clients", NullLogger.Instance);
+        using TlsFiles files = new(_authority.Issue("server", "localhost"), "clients", (_, _) => [], NullLogger.Instance);
         TlsCredentials valid = files.Current;
 
         _authority.Issue("server", "localhost", isExpired: true);

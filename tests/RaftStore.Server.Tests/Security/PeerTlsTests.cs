@@ -64,6 +64,29 @@ public sealed class PeerTlsTests : IDisposable
         Assert.Single(cluster.Names.Select(name => cluster[name].Cluster).Distinct());
     }
 
+    // cert-manager and Vault often hand out only the intermediate authority, and etcd 3.5.30 takes that.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Nodes_TrustAnIntermediateWithoutItsRoot_MeetOnlyWhomItHasSigned(bool isNamesake)
+    {
+        using TestAuthority intermediate = new("issuing", _authority), namesake = new("issuing", _authority);
+        TlsPaths second = (isNamesake ? namesake : intermediate).Issue("n2", "n2") with { Authorities = intermediate.AuthorityPath };
+        TlsFiles other = new(second, "nodes", (_, _) => [], NullLogger.Instance);
+        if (isNamesake)
+        {
+            AssertApart(intermediate.Files("n1", NullLogger.Instance), other);
+            return;
+        }
+
+        (PeerNodeHarness one, PeerNodeHarness two) = Pair(intermediate.Files("n1", NullLogger.Instance), other);
+        using (one)
+        using (two)
+        {
+            Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
+        }
+    }
+
     [Theory]
     [InlineData("n4", "n4")]
     [InlineData("n3", "localhost")] // Defect: it was taken for the founder whose name it had been given.

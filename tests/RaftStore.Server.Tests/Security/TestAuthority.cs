@@ -14,11 +14,15 @@ internal sealed class TestAuthority : IDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-tls-");
     private readonly X509Certificate2 _authority;
 
-    public TestAuthority(string name = "test")
+    /// <param name="name">Its common name.</param>
+    /// <param name="parent">The authority that signs this one; null for a root.</param>
+    public TestAuthority(string name = "test", TestAuthority? parent = null)
     {
-        CertificateRequest request = new("CN=" + name, ECDsa.Create(ECCurve.NamedCurves.nistP256), HashAlgorithmName.SHA256);
+        var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new("CN=" + name, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
-        _authority = request.CreateSelfSigned(Now.AddYears(-2), Now.AddYears(2));
+        _authority = parent is null ? request.CreateSelfSigned(Now.AddYears(-2), Now.AddYears(2))
+            : request.Create(parent._authority, Now.AddYears(-2), Now.AddYears(2), RandomNumberGenerator.GetBytes(16)).CopyWithPrivateKey(key);
         File.WriteAllText(AuthorityPath, _authority.ExportCertificatePem());
     }
 
@@ -37,7 +41,8 @@ internal sealed class TestAuthority : IDisposable
     /// <param name="host">Whom it names.</param>
     /// <param name="isExpired">Whether it was valid until yesterday.</param>
     /// <param name="issuerUrl">Where it says that its authority can be fetched.</param>
-    public TlsPaths Issue(string file, string host, bool isExpired = false, string? issuerUrl = null)
+    /// <param name="onlyUsage">The OID of its only extended key usage; null for any.</param>
+    public TlsPaths Issue(string file, string host, bool isExpired = false, string? issuerUrl = null, string? onlyUsage = null)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new("CN=" + host, key, HashAlgorithmName.SHA256);
@@ -56,6 +61,11 @@ internal sealed class TestAuthority : IDisposable
             request.CertificateExtensions.Add(new X509AuthorityInformationAccessExtension(ocspUris: null, [issuerUrl]));
         }
 
+        if (onlyUsage is not null)
+        {
+            request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(onlyUsage)], critical: false));
+        }
+
         request.CertificateExtensions.Add(names.Build());
         using X509Certificate2 made = request.Create(
             _authority, Now.AddYears(-1), isExpired ? Now.AddDays(-1) : Now.AddYears(1), RandomNumberGenerator.GetBytes(16));
@@ -66,7 +76,7 @@ internal sealed class TestAuthority : IDisposable
     }
 
     /// <summary>The certificate of a node.</summary>
-    public TlsFiles Files(string host, ILogger log, bool isExpired = false) => new(Issue(host + isExpired, host, isExpired), "other nodes", log);
+    public TlsFiles Files(string host, ILogger log, bool isExpired = false) => new(Issue(host + isExpired, host, isExpired), "nodes", (_, _) => [], log);
 
     public void Dispose()
     {

@@ -43,6 +43,7 @@ internal static class RouteExamples
     private static readonly Dictionary<string, Func<Message>> Messages = new(StringComparer.Ordinal)
     {
         ["/kv/range"] = () => Message.Of(EtcdMethods.Range, new RangeRequest { Key = NewKey() }),
+        ["only gRPC"] = () => Message.Of(EtcdMethods.RangeStream, new RangeRequest { Key = NewKey() }),
         ["/kv/put"] = () => Message.Of(EtcdMethods.Put, new PutRequest { Key = NewKey() }),
         ["/kv/deleterange"] = () => Message.Of(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = NewKey() }),
         ["/kv/txn"] = () => Message.Of(
@@ -115,9 +116,7 @@ internal static class RouteExamples
             ArrayBufferWriter<byte> protobuf = new();
             EtcdModel.Instance.Serialize(protobuf, request);
             ArrayBufferWriter<byte> text = new();
-            using Utf8JsonWriter json = new(text);
-            EtcdJson.Write(json, request);
-            json.Flush();
+            EtcdJson.Write(text, request);
             return new Message(method.FullName, protobuf.WrittenSpan.ToArray(), Encoding.UTF8.GetString(text.WrittenSpan));
         }
     }

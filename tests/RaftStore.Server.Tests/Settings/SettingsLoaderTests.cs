@@ -114,9 +114,14 @@ public sealed class SettingsLoaderTests : IDisposable
             ["RAFTSTORE_SERVICE_PORT_HTTP"] = "7400",
             ["RAFTSTORE_PORT"] = "tcp://10.0.0.1:7400",
             ["RAFTSTORE_PORT_7400_TCP_ADDR"] = "10.0.0.1",
+            ["RAFTSTORE_READ_ONLY_SERVICE_HOST"] = "10.96.0.7",
+            ["RAFTSTORE_READ_ONLY_SERVICE_PORT_PEER"] = "7500",
+            ["RAFTSTORE_READ_ONLY_PORT"] = "tcp://10.96.0.7:7400",
+            ["RAFTSTORE_READ_ONLY_PORT_7400_TCP"] = "tcp://10.96.0.7:7400",
         };
 
         Assert.Equal("n1", Load([], environment, Missing).Name);
+        Assert.Throws<SettingsException>(() => Load([], new Dictionary<string, string> { ["RAFTSTORE_PEER_PORT"] = "7500" }, Missing));
     }
 
     [Theory]

@@ -1,0 +1,68 @@
+using System.Globalization;
+using RaftStore.Cluster.Tests.Harness;
+using RaftStore.Etcd.Tests;
+using Xunit.Abstractions;
+
+namespace RaftStore.Integration.Differential;
+
+/// <summary>Sends the same random calls to a real etcd and to a follower of three nodes, and compares all that comes back. <c>SEED</c> (default: random) and
+/// <c>SEQUENCES</c> (60) choose them. A failure shows the fewest calls that it found which still differ.</summary>
+public sealed class DifferentialTests(ITestOutputHelper output)
+{
+    [NeedsTheory("etcd")]
+    [InlineData(Topic.Keys, true)]
+    [InlineData(Topic.Keys, false)]
+    [InlineData(Topic.Auth, true)]
+    [InlineData(Topic.Auth, false)]
+    [InlineData(Topic.Queues, true)]
+    [InlineData(Topic.Queues, false)]
+    public async Task RandomCalls_GetWhatEtcdAnswers(Topic topic, bool isGrpc)
+    {
+        using RealEtcd etcd = await RealEtcd.StartAsync();
+        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using EtcdTransport theirs = new(etcd.Address, isGrpc), ours = new((await cluster.FollowersAsync())[0].ClientAddress, isGrpc);
+        (int first, int count) = (Setting("SEED") ?? Random.Shared.Next(1_000_000), Setting("SEQUENCES") ?? 60);
+        int responses = 0;
+
+        foreach (int seed in Enumerable.Range(first, count))
+        {
+            List<Step> steps = new RandomSteps(seed).Make(topic);
+            if (await CompareAsync(steps) is { } found)
+            {
+                (steps, string difference) = await ShrinkAsync(steps, found, CompareAsync);
+                Assert.Fail($"SEED={seed}\n{string.Join('\n', steps)}\n\n{difference}");
+            }
+        }
+
+        output.WriteLine($"{count} sequences from seed {first} are equal, with {responses} responses.");
+
+        async Task<string?> CompareAsync(List<Step> steps)
+        {
+            using Session withEtcd = new(theirs), withOurs = new(ours);
+            List<string>[] seen = await Task.WhenAll(withEtcd.RunAsync(steps), withOurs.RunAsync(steps));
+            responses += seen[0].Count;
+            return seen[0].Append("no more").Zip(seen[1].Append("no more")).Where(pair => pair.First != pair.Second)
+                .Select(pair => $"etcd: {pair.First}\nRaftStore: {pair.Second}").FirstOrDefault();
+        }
+    }
+
+    private static int? Setting(string name) => Environment.GetEnvironmentVariable(name) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
+
+    /// <summary>Leaves out ever shorter runs of steps, as long as the stores still differ.</summary>
+    private static async Task<(List<Step> Steps, string Difference)> ShrinkAsync(List<Step> steps, string difference, Func<List<Step>, Task<string?>> compare)
+    {
+        for (int run = steps.Count / 2; run > 0; run /= 2)
+        {
+            for (int start = steps.Count - run; start >= 0; start -= run)
+            {
+                List<Step> fewer = [.. steps[..start], .. steps[(start + run)..]];
+                if (await compare(fewer) is { } still)
+                {
+                    (steps, difference) = (fewer, still);
+                }
+            }
+        }
+
+        return (steps, difference);
+    }
+}

@@ -1,0 +1,52 @@
+using RaftStore.Cluster.Tests.Harness;
+
+namespace RaftStore.Integration;
+
+/// <summary>Runs programs, ours and those on the <c>PATH</c>.</summary>
+internal static class Programs
+{
+    /// <summary>The command of the server: the build beside these tests, or the program in the variable <c>RAFTSTORE</c>.</summary>
+    public static string[] RaftStore { get; } =
+        Environment.GetEnvironmentVariable("RAFTSTORE") is { Length: > 0 } path ? [path] : [ServerProgram.DotnetPath, ServerProgram.DllPath];
+
+    public static string[] Kvctl { get; } = [ServerProgram.DotnetPath, ServerProgram.KvctlPath];
+
+    /// <summary>Runs a program to its end.</summary>
+    /// <returns>Its exit code, and its output with standard error.</returns>
+    public static async Task<(int Code, string Output)> TryRunAsync(params string[] command)
+    {
+        using ServerProcess process = ServerProcess.StartProgram(command);
+        return (await process.ExitCodeAsync(TimeSpan.FromMinutes(10)), process.Output);
+    }
+
+    /// <summary>Runs a program that must succeed, and returns its output.</summary>
+    public static async Task<string> RunAsync(params string[] command)
+    {
+        (int code, string output) = await TryRunAsync(command);
+        Assert.True(code == 0, $"{string.Join(' ', command)} exited with {code}:\n{output}");
+        return output;
+    }
+
+    /// <summary>Why a test that needs these programs must be skipped; null if it can run.</summary>
+    public static string? FindMissing(string[] programs)
+    {
+        string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
+        return programs.FirstOrDefault(program => !directories.Any(directory => File.Exists(Path.Combine(directory, program)))) is { } missing
+            ? $"{missing} is not installed; scripts/integration.sh installs it." : null;
+    }
+}
+
+/// <summary>A theory that needs these programs, and is skipped without them. <c>ip</c> stands for network namespaces.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class NeedsTheoryAttribute : TheoryAttribute
+{
+    public NeedsTheoryAttribute(params string[] programs) => Skip = new NeedsFactAttribute(programs).Skip;
+}
+
+/// <summary>The same for a fact.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class NeedsFactAttribute : FactAttribute
+{
+    public NeedsFactAttribute(params string[] programs)
+        => Skip = Programs.FindMissing(programs) ?? (programs.Contains("ip") ? new NetnsFactAttribute().Skip : null);
+}

@@ -1,0 +1,205 @@
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Server.Tests.Support;
+using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+
+namespace RaftStore.Server.Tests.Etcd;
+
+/// <summary>Unusual requests to a new store with default settings. The expected values are what etcd 3.5.30 answers.</summary>
+public sealed class EtcdCornerTests : IAsyncLifetime, IDisposable
+{
+    private TestServer _server = null!;
+    private EtcdCaller _etcd = null!;
+
+    public async Task InitializeAsync()
+    {
+        _server = await TestServer.StartReadyAsync();
+        _etcd = new EtcdCaller(_server.BaseAddress, sharesOneConnection: true, lifetimeMinutes: 3);
+    }
+
+    public async Task DisposeAsync() => await _server.DisposeAsync();
+
+    public void Dispose() => _etcd.Dispose();
+
+    // The one difference: etcd takes any key that fits into a request.
+    [Fact]
+    public async Task Put_LongKeyOrValue_IsStored()
+    {
+        string longest = new('k', 64 << 10);
+
+        await _etcd.PutAsync(longest, new string('v', 1_400_000));
+        await _etcd.PutAsync(longest[..^1] + "l", "");
+
+        Assert.Equal(1_400_000, (await _etcd.ListAsync("k")).Kvs![0].Value.Length);
+        Assert.Equal(2, await CountPagesAsync(""));
+        Assert.Equal(1, (await _etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes(longest) })).Deleted);
+        Assert.Contains("65536", (await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes(longest + "k") })).Message, StringComparison.Ordinal);
+        Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"),
+            await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k"), Value = new byte[1_600_000] }));
+
+        async Task<int> CountPagesAsync(string more) =>
+            (await OneNode.JsonAsync(await _server.Client.GetAsync("/v1/kv?prefix=k&limit=1&keys_only=true" + more)))["cursor"] is { } cursor
+                ? 1 + await CountPagesAsync($"&cursor={cursor}") : 1;
+    }
+
+    [Fact]
+    public async Task Keys_TwentyThousandWithOneLease_AreWrittenReadAndRevoked()
+    {
+        long lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id;
+
+        // 60 nested transactions and 60 puts in each are 120 operations, as etcd counts.
+        foreach (int[] batch in Enumerable.Range(0, 20_000).Chunk(3600))
+        {
+            await TxnAsync([.. batch.Chunk(60).Select(part => new RequestOp { RequestTxn = new() { Success = [.. part.Select(i => Put($"k{i}", lease))] } })]);
+        }
+
+        TxnResponse read = await TxnAsync(Put("other"), new RequestOp { RequestRange = new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") } });
+        LeaseRevokeResponse revoked = await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
+
+        Assert.Equal(20_000, read.Responses![1].ResponseRange!.Kvs!.Count);
+        Assert.Equal((read.Header!.Revision + 1, 0), (revoked.Header!.Revision, (await _etcd.ListAsync("k")).Count));
+    }
+
+    [Fact]
+    public async Task Txn_DeletesAllAndPutsOne_HasTheEventsInThatOrder()
+    {
+        await _etcd.PutAsync("k", "old");
+        using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("k") });
+
+        await TxnAsync(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = new byte[1], RangeEnd = new byte[1] } }, Put("k"));
+
+        Assert.Equal([(EventType.Delete, 3L, 0L), (EventType.Put, 3L, 1L)],
+            (await NextAsync(watch)).Events!.Select(change => (change.Type, change.Kv!.ModRevision, change.Kv.Version)));
+    }
+
+    // Clients refuse a message above 4 MiB by default.
+    [Fact]
+    public async Task Watch_LongHistory_ComesInMessagesOfAThousandRevisions()
+    {
+        await Parallel.ForAsync(0, 2500, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (_, _) => await _etcd.PutAsync("k", new string('v', 2000)));
+
+        using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 1 });
+
+        Assert.Equal([1000, 1000, 500], await watch.ResponseStream.ReadAllAsync().Take(3).Select(message => message.Events!.Count).ToListAsync());
+    }
+
+    // jetcd opens a stream for each watch.
+    [Fact]
+    public async Task Watches_ThreeHundredStreamsOfOneConnection_AllGetAPut()
+    {
+        var watches = await Task.WhenAll(Enumerable.Range(0, 300).Select(_ => WatchAsync(new WatchCreateRequest { Key = Bytes("k") })));
+
+        await _etcd.PutAsync("k", "v");
+
+        Assert.All(await Task.WhenAll(watches.Select(NextAsync)), message => Assert.Single(message.Events!));
+    }
+
+    [Fact]
+    public async Task Compact_AtZeroAndThenUnderAWatch_WorksOnceAndCancelsTwice()
+    {
+        await _etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest());
+        Assert.Equal(StatusCode.OutOfRange, (await _etcd.RefusalAsync(EtcdMethods.Compact, new CompactionRequest())).Code);
+        await _etcd.PutAsync("k", "1");
+        await _etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = await _etcd.PutAsync("k", "2") });
+
+        using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 2 });
+        Assert.Equal((true, 3), (await NextAsync(watch) is var compacted && compacted.Canceled, compacted.CompactRevision));
+        await watch.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest() });
+
+        Assert.Equal((true, 0), (await NextAsync(watch) is var canceled && canceled.Canceled, canceled.CompactRevision));
+    }
+
+    [Fact]
+    public async Task Alarm_OfTheTypeNone_ChangesNothing()
+    {
+        Assert.Null((await _etcd.CallAsync(EtcdMethods.Alarm, new AlarmRequest { Action = AlarmAction.Activate })).Alarms);
+
+        Assert.Equal(2, await _etcd.PutAsync("k", "v"));
+    }
+
+    // The fields are those of etcd 3.6's rpc.proto.
+    [Fact]
+    public async Task Maintenance_HasTheFieldsOfLaterVersions()
+    {
+        await _server.HasQuotaAsync();
+        long revision = await _etcd.PutAsync("k", "v");
+
+        StatusResponse status = await _etcd.CallAsync(EtcdMethods.Status, new EmptyRequest());
+
+        Assert.Equal(("3.5.0", false), (status.StorageVersion, status.DowngradeInfo!.Enabled));
+        Assert.InRange(status.DbSize, 1, status.DbSizeQuota);
+        Assert.Equal(revision, (await _etcd.CallAsync(EtcdMethods.HashKv, new HashKvRequest())).HashRevision);
+        Assert.Equal("3.5.0", (await _etcd.ReadAllAsync(EtcdMethods.Snapshot, new EmptyRequest()))[^1].Version);
+        Assert.Equal(StatusCode.InvalidArgument, (await _etcd.RefusalAsync(EtcdMethods.Downgrade, new DowngradeRequest { Version = "3.4" })).Code);
+    }
+
+    [Fact]
+    public async Task Users_AnyNameAndAnyPassword_AreAdded()
+    {
+        string bcrypt = Convert.ToBase64String(Bytes(BCrypt.Net.BCrypt.HashPassword("hashed", workFactor: 4)).Span);
+        await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "a@b.example", HashedPassword = bcrypt });
+        await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "system:node:a", Password = "plain" });
+        await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "empty" });
+        await EnableAuthAsync(_etcd);
+
+        await LogInAsync(_etcd, "a@b.example", "hashed");
+        await Task.WhenAll(Enumerable.Range(0, 30).Select(_ => LogInAsync(_etcd, "system:node:a", "plain")));
+
+        // The difference: etcd lets anybody in as this user.
+        Assert.Equal(StatusCode.InvalidArgument, (await _etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "empty" })).Code);
+    }
+
+    // jetcd logs in again when it reads this reason.
+    [Fact]
+    public async Task Watch_InvalidToken_IsCancelledAndTheStreamLives()
+    {
+        await EnableAuthAsync(_etcd);
+        using var stream = _etcd.Open(EtcdMethods.Watch, [new("token", "invalid.1")]);
+
+        for (int i = 0; i < 2; i++)
+        {
+            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
+            WatchResponse refused = await NextAsync(stream);
+            Assert.Equal((true, true, -1, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"),
+                (refused.Created, refused.Canceled, refused.WatchId, refused.CancelReason));
+        }
+    }
+
+    [Fact]
+    public async Task Token_InUse_OutlivesItsTimeToLive()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("login-ttl", "4s"));
+        using EtcdCaller etcd = new(server.BaseAddress);
+        await EnableAuthAsync(etcd);
+        Metadata unused = await LogInAsync(etcd, "root", "secret");
+        Metadata used = await LogInAsync(etcd, "root", "secret");
+        long lease = (await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 6 }, used)).Id;
+
+        await TestServer.UntilAsync(
+            async () => (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = lease }, used)).Ttl == -1, "6 s have passed");
+
+        Assert.Equal(StatusCode.Unauthenticated, (await etcd.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") }, unused)).Code);
+    }
+
+    private static RequestOp Put(string key, long lease = 0) => new() { RequestPut = new PutRequest { Key = Bytes(key), Lease = lease } };
+
+    private static async Task EnableAuthAsync(EtcdCaller etcd)
+    {
+        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+    }
+
+    private static async Task<Metadata> LogInAsync(EtcdCaller etcd, string name, string password)
+        => [new("token", (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = name, Password = password })).Token!)];
+
+    private Task<TxnResponse> TxnAsync(params RequestOp[] operations) => _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. operations] });
+
+    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> WatchAsync(WatchCreateRequest create)
+    {
+        var stream = _etcd.Open(EtcdMethods.Watch);
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
+        Assert.True((await NextAsync(stream)).Created);
+        return stream;
+    }
+}
