@@ -40,6 +40,9 @@ public sealed record Compare
 
     /// <summary>Called by the serializer: etcd takes an empty end for "no end", and a missing one for "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
+
+    // The operands are a oneof: of several, etcd keeps the last.
+    public bool ShouldSerializeValue() => !Value.IsEmpty;
 }
 
 /// <summary>One operation of a transaction: the member that is set.</summary>

@@ -77,7 +77,7 @@ public sealed class OperatorCaseTests
 
         foreach (string path in new[] { "/livez", "/readyz", "/health", "/metrics", "/v1/kv", "/v1/status", "/v3/kv/range" })
         {
-            Assert.Equal((path, path[1] == 'v' ? 404 : 200), (path, (await probe.SendJsonAsync(HttpMethod.Get, path, null)).Status));
+            Assert.Equal((path, path[..2] != "/v" ? 200 : path[2] == '1' ? 404 : 501), (path, (await probe.SendJsonAsync(HttpMethod.Get, path, null)).Status));
         }
     }
 

@@ -32,6 +32,12 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
     /// <summary>Gives a user a token for their password.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
+        // It may have arrived compressed, and may have to wait.
+        if (await CallMemory.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)) is { } tooLong)
+        {
+            throw EtcdErrors.Of(tooLong);
+        }
+
         if (!auth.IsEnabled)
         {
             throw EtcdErrors.AuthNotEnabled();

@@ -125,7 +125,7 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
         while (true)
         {
             Compare isNew = new() { Key = key, Target = CompareTarget.Create };
-            TxnResponse entered = await transactions.TxnAsync(call, new TxnRequest { Compare = [isNew], Success = [put, read], Failure = [read] });
+            TxnResponse entered = await TxnAsync(call, new TxnRequest { Compare = [isNew], Success = [put, read], Failure = [read] });
             KeyValue own = entered.Responses![^1].ResponseRange!.Kvs![0];
             try
             {
@@ -241,12 +241,25 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, KvCalls keys
 
     private async Task<HeaderResponse?> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
     {
-        TxnResponse done = await transactions.TxnAsync(call, new TxnRequest
+        TxnResponse done = await TxnAsync(call, new TxnRequest
         {
             Compare = [new Compare { Key = leader.Key, Target = CompareTarget.Create, CreateRevision = leader.Rev }],
             Success = [then],
         });
         return done.Succeeded ? new HeaderResponse { Header = done.Header } : null;
+    }
+
+    /// <summary>These services of etcd 3.5.30 are clients of its store, and pass its refusals on without their code.</summary>
+    private async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
+    {
+        try
+        {
+            return await transactions.TxnAsync(call, request);
+        }
+        catch (RpcException refused) when (refused.StatusCode is StatusCode.NotFound or StatusCode.InvalidArgument)
+        {
+            throw EtcdErrors.Unknown(refused.Status.Detail);
+        }
     }
 
     private Task<RangeResponse> OldestAsync(EtcdCall call, ReadOnlyMemory<byte> name)

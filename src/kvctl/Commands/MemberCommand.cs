@@ -137,7 +137,8 @@ internal static class MemberCommand
                 cancellationToken);
             Say(session, "id", id, $"{added} (id {id}) will replace {old}. Start it with an empty data directory:\n"
                 + $"  raftstore --name {added} --data DIRECTORY --listen http://HOST:PORT --peer-listen {session.Parsed.GetValue(peer)} "
-                + $"--join {await FindDoorAsync(session, old, added, cancellationToken)}");
+                + $"--join {await FindDoorAsync(session, old, added, cancellationToken)}"
+                + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
             return ExitCode.Ok;
         });
         return command;

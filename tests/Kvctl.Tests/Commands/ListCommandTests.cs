@@ -97,7 +97,7 @@ public sealed class ListCommandTests
     }
 
     [Theory]
-    [InlineData("list", "/v1/kv?start=a%00&revision=9&min_revision=9")]
+    [InlineData("list", "/v1/kv?start64=YQA&revision=9&min_revision=9")]
     [InlineData("list --reverse --limit 3", "/v1/kv?end=a&reverse=true&revision=9&min_revision=9&limit=2")]
     public async Task List_ConnectionBreaksWithinALine_ContinuesAtTheSameRevision(string line, string resumed)
     {

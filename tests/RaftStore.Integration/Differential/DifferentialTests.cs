@@ -24,14 +24,20 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         (int first, int count) = (Setting("SEED") ?? Random.Shared.Next(1_000_000), Setting("SEQUENCES") ?? 60);
         int responses = 0;
 
+        List<(int Seed, string Difference)> differing = [];
         foreach (int seed in Enumerable.Range(first, count))
         {
-            List<Step> steps = new RandomSteps(seed).Make(topic);
-            if (await CompareAsync(steps) is { } found)
+            if (await CompareAsync(new RandomSteps(seed).Make(topic)) is { } found)
             {
-                (steps, string difference) = await ShrinkAsync(steps, found, CompareAsync);
-                Assert.Fail($"SEED={seed}\n{string.Join('\n', steps)}\n\n{difference}");
+                differing.Add((seed, found));
+                output.WriteLine($"SEED={seed}\n{found}");
             }
+        }
+
+        if (differing is [var example, ..])
+        {
+            (List<Step> fewest, string difference) = await ShrinkAsync(new RandomSteps(example.Seed).Make(topic), example.Difference, CompareAsync);
+            Assert.Fail($"{differing.Count} of {count} sequences differ. SEED={example.Seed}, shrunk:\n{string.Join('\n', fewest)}\n\n{difference}");
         }
 
         output.WriteLine($"{count} sequences from seed {first} are equal, with {responses} responses.");

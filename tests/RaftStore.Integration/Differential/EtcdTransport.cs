@@ -60,7 +60,7 @@ internal sealed class EtcdTransport(string address, bool isGrpc) : IDisposable
         _http.Dispose();
     }
 
-    /// <summary>Sends one request, and returns the responses. An error is a last one with <c>code</c>, <c>message</c> and the gateway's <c>status</c>.</summary>
+    /// <summary>Sends one request, and returns the responses. An error is a last one: <c>code</c>, <c>message</c> and HTTP's <c>status</c>.</summary>
     public async IAsyncEnumerable<JsonObject> CallAsync(string path, string json, string? token, [EnumeratorCancellation] CancellationToken cancel)
     {
         if (!isGrpc)

@@ -13,7 +13,8 @@ public enum Topic
     Queues,
 }
 
-/// <summary>Makes random calls over so few keys, leases and names that they meet often. It avoids the differences that <c>docs/etcd.md</c> lists.</summary>
+/// <summary>Makes random calls over so few keys, leases and names that they meet often. It avoids the differences that <c>docs/etcd.md</c>
+/// lists, such as which of two faults of a request is named.</summary>
 internal sealed class RandomSteps(int seed)
 {
     public static readonly string[] Keys = ["a", "a/1", "a/2", "b", "b\0", "c"];
@@ -64,9 +65,10 @@ internal sealed class RandomSteps(int seed)
     private Step AuthStep()
     {
         (string name, string role) = (One(Users), One([.. Users, "none"]));
-        string? admin = Chance(5) ? Sender() : "root";
+        string? admin = Chance(5) ? One(Sender(), Sender(), null) : "root";
         return _random.Next(36) switch
         {
+            < 3 => One(Step.Of("kv/range", Range()), Step.Of("kv/put", Put(mayKeep: false)), Watch(), LeaseStep()) with { User = One(null, Session.Forger) },
             < 18 => KeyStep() with { User = Sender() },
             18 => Step.Of("auth/user/add", new { name, password = "first" }, admin),
             19 => Step.Of("auth/user/delete", new { name }, admin),
@@ -139,7 +141,7 @@ internal sealed class RandomSteps(int seed)
     private object Put(bool mayKeep)
     {
         (bool ignore_value, bool ignore_lease) = (mayKeep && Chance(6), mayKeep && Chance(6));
-        long lease = !ignore_lease && Chance(3) ? (mayKeep ? Lease() : 1) : 0;
+        long lease = !ignore_lease && !ignore_value && Chance(3) ? (mayKeep ? Lease() : 1) : 0;
         return new { key = One(Keys), value = ignore_value ? null : Value(), lease, prev_kv = Chance(2), ignore_value, ignore_lease };
     }
 
@@ -164,7 +166,7 @@ internal sealed class RandomSteps(int seed)
         };
     }
 
-    private string? Sender() => One("ada", "ada", "ada", "ada", "bob@b.example", "bob@b.example", "root", "root", null, Session.Forger);
+    private string Sender() => One(["ada", .. Users]);
 
     private string? End() => One(null, null, "a0", "b", "c", "d", "\0");
 

@@ -41,7 +41,9 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         await AskAsync("kv/put", new { key = "a" });
         await AskAsync("kv/compaction", new { revision = "@0", physical = true });
         _first = _current;
-        foreach (Step step in steps)
+
+        // A user who does not exist has no token, and would be nobody.
+        foreach (Step step in steps.Where(step => step.User is not { } user || _passwords.ContainsKey(user) || _tokens.ContainsKey(user)))
         {
             await (step.Path switch
             {

@@ -48,13 +48,11 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
         return _processes[node]!.ExitCodeAsync();
     }
 
-    public Task<string> KvctlAsync(params string[] arguments) => Programs.RunAsync(KvctlCommand(arguments));
-
-    /// <summary>The command of <c>kvctl</c> for this store. An etcd that it reads has the same certificates.</summary>
+    /// <summary>The command of <c>kvctl</c> for the first node. An etcd that it reads has the same certificates.</summary>
     public string[] KvctlCommand(params string[] arguments) =>
     [
-        "env", .. Credentials.Chunk(2).Select(flag => $"ETCDCTL_{flag[0][2..].ToUpperInvariant()}={flag[1]}"),
-        .. Programs.Kvctl, .. arguments, "--endpoints", Endpoints, .. Credentials,
+        "env", "--default-signal=INT", .. Credentials.Chunk(2).Select(flag => $"ETCDCTL_{flag[0][2..].ToUpperInvariant()}={flag[1]}"),
+        .. Programs.Kvctl, .. arguments, "--endpoints", ClientUrl(0), .. Credentials,
     ];
 
     /// <summary>Runs <c>etcdctl</c> on the first node.</summary>
@@ -77,7 +75,7 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
         await StartAsync(0);
         foreach (int node in Nodes[1..])
         {
-            await KvctlAsync("member", "add", $"n{node}", "--peer", Peer(node));
+            await Programs.RunAsync(KvctlCommand("member", "add", $"n{node}", "--peer", Peer(node), "--force"));
             await StartAsync(node);
             using NodeClient probe = new($"http://127.0.0.1:{_ports[node].Probes}");
             await Eventually.HoldsAsync($"n{node} has a vote",

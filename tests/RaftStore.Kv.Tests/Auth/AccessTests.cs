@@ -134,7 +134,7 @@ public sealed class AccessTests
 
         Assert.Equal("old", Bytes.Text(As(Both, put).Previous!.Value.Value));
         Assert.Equal("old", Bytes.Text(As(Both, put).Previous!.Value.Value));
-        Assert.Equal(KvStatus.KeyReused, As(Root, put).Status);
+        Assert.Equal("new", Bytes.Text(As(Root, put).Previous!.Value.Value));
     }
 
     [Fact]

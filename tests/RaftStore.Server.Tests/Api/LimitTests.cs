@@ -131,7 +131,8 @@ public sealed class LimitTests(OneNode node)
 
     // nginx 1.22 speaks HTTP/1.0 to its upstream by default, and then sends no Content-Length for an empty body.
     [Fact]
-    public async Task Post_Http10WithoutALength_HasAnEmptyBody() => Assert.Equal(200, (await node.RawAsync("POST /v3/lease/leases HTTP/1.0\r\n\r\n")).Status);
+    public async Task Post_Http10WithoutALength_HasAnEmptyBody()
+        => Assert.Equal(200, (await node.RawAsync("POST /v3/lease/leases HTTP/1.0\r\nHost: localhost\r\nConnection: close\r\n\r\n")).Status);
 
     [Fact]
     public async Task Garbage_OnThePort_ChangesNothing()

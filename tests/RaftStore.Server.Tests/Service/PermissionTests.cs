@@ -99,7 +99,10 @@ public sealed class PermissionTests : IAsyncLifetime
             return (int)answer.StatusCode is 401 or 403 ? (int)answer.StatusCode : 0;
         }
 
-        string said = await answer.Content.ReadAsStringAsync();
+        // A watch is refused in its first message, and the stream stays open.
+        byte[] first = new byte[RouteExamples.IsStream(route) ? 1000 : 0];
+        string said = first.Length == 0 ? await answer.Content.ReadAsStringAsync()
+            : Encoding.UTF8.GetString(first, 0, await (await answer.Content.ReadAsStreamAsync()).ReadAtLeastAsync(first, 64, throwOnEndOfStream: false));
         said += string.Concat(answer.Headers.Concat(answer.TrailingHeaders).Where(header => header.Key == "grpc-message").SelectMany(header => header.Value));
         said = Uri.UnescapeDataString(said);
         return said.Contains("etcdserver: user name is empty", StringComparison.Ordinal) ? 401

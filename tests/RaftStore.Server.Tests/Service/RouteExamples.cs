@@ -48,6 +48,8 @@ internal static class RouteExamples
         ["/kv/deleterange"] = () => Message.Of(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = NewKey() }),
         ["/kv/txn"] = () => Message.Of(
             EtcdMethods.Txn, new TxnRequest { Success = [new RequestOp { RequestTxn = new TxnRequest { Compare = [new Compare { Key = NewKey() }] } }] }),
+        ["/watch"] = () => Message.Of(EtcdMethods.Watch, new WatchRequest { CreateRequest = new WatchCreateRequest { Key = NewKey() } }),
+        ["/election/observe"] = () => Message.Of(EtcdMethods.Observe, new LeaderRequest { Name = NewKey() }),
         ["/lock/lock"] = () => Message.Of(EtcdMethods.Lock, new LockRequest { Name = NewKey() }),
         ["/lock/unlock"] = () => Message.Of(EtcdMethods.Unlock, new UnlockRequest { Key = NewKey() }),
         ["/election/campaign"] = () => Message.Of(EtcdMethods.Campaign, new CampaignRequest { Name = NewKey() }),
@@ -64,7 +66,7 @@ internal static class RouteExamples
     /// <summary>Makes a request for a route.</summary>
     public static HttpRequestMessage Make(Uri address, ApiRoute route, string method)
     {
-        bool opensKeys = route.Right == Right.Keys && !IsStream(route);
+        bool opensKeys = route.Right == Right.Keys;
 
         // Whether a request is about the caller's own account shows only if it is well-formed.
         bool isAboutUser = route.Right.HasFlag(Right.OrSelf);

@@ -1,0 +1,86 @@
+#!/usr/bin/env bash
+# Runs RaftStore with real programs, and installs those that are missing. All
+# three suites take about 25 minutes on two cores.
+#
+#   scripts/integration.sh [SUITE...]
+#
+#   Differential  random calls to etcd and to RaftStore must get equal responses;
+#                 SEED=N and SEQUENCES=N choose them
+#   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
+#   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
+#                 certificates, nginx and HAProxy; needs root
+#
+# Programs on the PATH are used first. Kubernetes comes from conda-forge, which
+# needs micromamba, and etcd from Debian unstable; both go into .build/tools.
+# As root on Debian, the small tools are installed with apt-get. A test whose
+# program is still missing is skipped, and says so.
+# RAFTSTORE=PATH runs another build of the server in the last two suites.
+set -euo pipefail
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+readonly KUBERNETES_VERSION=1.34.3
+tools=$BUILD_DIR/tools
+export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:/usr/sbin
+
+(($# > 0)) || set -- Differential Kubernetes Pods
+filter=
+for suite; do
+  case $suite in
+    Differential | Kubernetes | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    -h | --help)
+      usage
+      exit 0
+      ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Differential, Kubernetes, Pods." ;;
+  esac
+done
+
+has() { command -v "$1" >/dev/null 2>&1; }
+
+has_current_etcd() { [[ $(etcd --version 2>/dev/null) =~ Version:\ 3\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 5)); }
+
+# Unpacks the packages with a separate state for apt, so the system stays as it is.
+install_etcd() {
+  local state=$tools/apt keys=/usr/share/keyrings/debian-archive-keyring.gpg mirror package
+  has apt-get && [[ -r $keys ]] || return 1
+  # shellcheck disable=SC2016
+  mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -v security | sed -n 1p)
+  mkdir -p "$state/partial" "$tools/etcd"
+  echo "deb [signed-by=$keys] $mirror unstable main" >"$state/debian.list"
+  set -- -qq -o "Dir::Etc::SourceList=$state/debian.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$state" -o "Dir::Cache=$state" \
+    -o APT::Sandbox::User=root
+  apt-get "$@" update && (cd "$state" && apt-get "$@" download etcd-server etcd-client) || return 1
+  for package in "$state"/*.deb; do dpkg-deb --extract "$package" "$tools/etcd"; done
+  rm -r "$state"
+  hash -r
+}
+
+if ! has_current_etcd; then
+  say "Installing etcd …"
+  install_etcd && has_current_etcd || die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
+fi
+
+if [[ $* == *Kubernetes* ]] && ! { has kubeadm && has kube-apiserver && has kube-controller-manager; }; then
+  has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put kubeadm, kube-apiserver and kube-controller-manager on the PATH."
+  say "Installing Kubernetes $KUBERNETES_VERSION …"
+  micromamba create -q -y -p "$tools/kubernetes" -c conda-forge "kubernetes-server=$KUBERNETES_VERSION" "kubernetes-node=$KUBERNETES_VERSION"
+fi
+
+if [[ $* == *Pods* && $(id -u) == 0 ]] && has apt-get; then
+  missing=()
+  for pair in ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy; do
+    has "${pair%:*}" || missing+=("${pair#*:}")
+  done
+  if ((${#missing[@]} > 0)); then
+    say "Installing ${missing[*]} …"
+    apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+  fi
+fi
+
+require_dotnet
+cd "$REPO"
+say "Building …"
+with_build_lock dotnet_build tests/RaftStore.Integration -c Release >&2
+etcd --version | sed -n 1p
+exec dotnet test tests/RaftStore.Integration/bin/Release/net10.0/RaftStore.Integration.dll --nologo --filter "${filter#|}" \
+  --logger "console;verbosity=detailed"
