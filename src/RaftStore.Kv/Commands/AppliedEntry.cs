@@ -25,6 +25,9 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>How much of its ranges the result may still hold.</summary>
     internal InlineBudget Inline { get; set; }
 
+    /// <summary>Where the key of the next put probably belongs. A wrong hint costs only time.</summary>
+    internal IndexNode? LikelyLeaf { get; set; }
+
     /// <summary>What whoever asked for the entry may do.</summary>
     internal AccountRights Rights { get; private set; } = AccountRights.Everything;
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv;
 
@@ -115,6 +116,12 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
         if (entry.State.Auth.Current.Revision != Revision)
         {
             return entry.Unchanged(KvStatus.ConditionFailed);
+        }
+
+        if (entry.State.Rules >= RulesVersion.V4 && entry.State.Auth.Current.IsEnabled && !IsEnabled)
+        {
+            // As in etcd, a login does not outlive the time in which anybody could change its user.
+            entry.State.Tables.Get<LoginTable>().Clear();
         }
 
         entry.State.Auth.Change(IsEnabled, Puts, Removals);

@@ -59,7 +59,7 @@ internal sealed class CommandKind<TCommand> : CommandKind
     internal override bool IsAllowed(ReadOnlySpan<byte> bytes, AccountRights rights, KvState? state) =>
         rights.IsEverything || (TCommand.Read(bytes, out TCommand command) is null && command.IsAllowed(rights, state));
 
-    internal override string? Check(ReadOnlySpan<byte> bytes) => TCommand.Read(bytes, out _);
+    internal override string? Check(ReadOnlySpan<byte> bytes) => TCommand.Check(bytes);
 
     internal override KvResult Apply(ReadOnlySpan<byte> bytes, AppliedEntry entry)
     {

@@ -30,6 +30,9 @@ internal interface ICommand<TSelf>
     /// <returns>What is wrong with it, or null.</returns>
     static abstract string? Read(ReadOnlySpan<byte> bytes, out TSelf command);
 
+    /// <summary>What <see cref="Read"/> returns, for a command that can tell that more cheaply.</summary>
+    static virtual string? Check(ReadOnlySpan<byte> bytes) => TSelf.Read(bytes, out _);
+
     /// <summary>Whether somebody may ask for the command. Everything that its result reveals counts, and also what it would do in the cases that do not
     /// occur.</summary>
     /// <param name="rights">What they may do. Only called if something is forbidden for them.</param>

@@ -176,6 +176,10 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         return null;
     }
 
+    /// <summary>The key of a command if that is a put; otherwise empty.</summary>
+    internal static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> command) => CommandLayout.TryRead(command.Span, out PutCommand put)
+        ? command.Slice(command.Length - put.Value.Length - put.Key.Length, put.Key.Length) : default;
+
     static bool ICommand<PutCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
 
     bool ICommand<PutCommand>.IsAllowed(AccountRights rights, KvState? state)
@@ -193,7 +197,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.TooLarge);
         }
 
-        VersionedKey was = state.Versions.Find(Key);
+        VersionedKey was = state.Versions.Find(Key, entry.LikelyLeaf);
         if (!Condition.Holds(was.Live))
         {
             return entry.Unchanged(KvStatus.ConditionFailed, was.Live);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics.X86;
 
@@ -12,6 +13,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     private const int ReadWrite = 0x1 | 0x2;
     private const int PrivateAnonymous = 0x02 | 0x20;
     private const int HugePages = 14;
+    private const int CacheLineBytes = 64;
 
     private byte* _start;
 
@@ -40,13 +42,10 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     internal Span<byte> Bytes => new(_start, Length);
 
     /// <summary>Asks an x86 processor to load three cache lines. This is only a hint, which cannot fault.</summary>
-    internal void Prefetch(int offset)
-    {
-        for (int line = 0; Sse.IsSupported && line < 3; line++)
-        {
-            Sse.Prefetch0(_start + offset + (line * 64));
-        }
-    }
+    internal void Prefetch(int offset) => Prefetch(_start + offset, 3 * CacheLineBytes);
+
+    /// <summary>The same for the first bytes of an object. If the garbage collector moves it meanwhile, the hint is merely useless.</summary>
+    internal static void Prefetch(object target, int bytes) => Prefetch((byte*)Unsafe.As<object, nint>(ref target), bytes);
 
     /// <summary>Asks Linux for transparent huge pages. They save page faults and TLB misses, and make the whole block resident at once.</summary>
     internal void PreferHugePages() => _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)Length, HugePages) : 0;
@@ -66,6 +65,14 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 
     [LibraryImport("libc", EntryPoint = "madvise")]
     private static partial int Advise(byte* address, nuint length, int advice);
+
+    private static void Prefetch(byte* start, int bytes)
+    {
+        for (int offset = 0; Sse.IsSupported && offset < bytes; offset += CacheLineBytes)
+        {
+            Sse.Prefetch0(start + offset);
+        }
+    }
 
     private void Free()
     {

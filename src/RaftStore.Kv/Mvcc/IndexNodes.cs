@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
@@ -34,6 +35,9 @@ internal abstract class IndexNode
     /// <summary>The most slots of a leaf, or children of an inner node.</summary>
     internal const int Capacity = 128;
 
+    /// <summary>About where the fields of this class end in an object, in bytes.</summary>
+    internal const int HeadBytes = (Capacity * sizeof(uint)) + 96;
+
     private KeyHeads _heads = new();
 
     internal InnerNode? Parent { get; set; }
@@ -61,6 +65,9 @@ internal abstract class IndexNode
 
     /// <summary>Computes both counts from its slots or children.</summary>
     internal abstract void Recount();
+
+    /// <summary>Starts to load what a search reads beyond the first <see cref="HeadBytes"/>.</summary>
+    internal abstract void PrefetchParts();
 }
 
 /// <summary>A leaf: slots in order, with no reference that the garbage collector would have to follow.</summary>
@@ -81,6 +88,12 @@ internal sealed class LeafNode : IndexNode
     internal LeafNode? Next { get; set; }
 
     internal override void Recount() => (Versions, LiveKeys) = (_count, CountLive(_count));
+
+    internal override void PrefetchParts()
+    {
+        Heads.PrefetchPrefix();
+        NativeSegment.Prefetch(this, HeadBytes + (_count * sizeof(long)));
+    }
 
     /// <summary>The number of live slots before a position.</summary>
     internal int CountLive(int end)
@@ -119,6 +132,13 @@ internal sealed class InnerNode : IndexNode
 
     /// <summary>Usually the shortest prefix of a key that will do. A whole key and a change only between two versions of that key.</summary>
     internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
+
+    internal override void PrefetchParts()
+    {
+        Heads.PrefetchPrefix();
+        NativeSegment.Prefetch(Children, 1);
+        NativeSegment.Prefetch(Separators, 1);
+    }
 
     /// <summary>The position of a child, found without reading any child.</summary>
     internal int PositionOf(IndexNode child)

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
+using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
@@ -27,6 +28,8 @@ internal struct KeyHeads()
         int start = heads.IndexOfAnyInRange(head, uint.MaxValue) is >= 0 and int notSmaller ? notSmaller : _count;
         return (start, heads[start..].IndexOfAnyExcept(head) is >= 0 and int equal ? start + equal : _count);
     }
+
+    internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
 
     /// <summary>False if an entry certainly has another key.</summary>
     internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);

@@ -46,7 +46,33 @@ internal sealed class VersionIndex(Arena arena)
             node = inner.Children[ChildFor(inner, key, id)];
         }
 
-        LeafNode leaf = (LeafNode)node;
+        return SeekIn((LeafNode)node, key, id);
+    }
+
+    /// <summary>The leaves where the next versions of these keys belong. It descends for all of them in step, so that their cache misses overlap (Chen and
+    /// others, "Improving hash join performance through prefetching", ICDE 2004).</summary>
+    internal IndexNode[] FindLeaves(ReadOnlyMemory<byte>[] keys)
+    {
+        IndexNode[] nodes = new IndexNode[keys.Length];
+        Array.Fill(nodes, Root);
+        while (nodes[0] is InnerNode)
+        {
+            for (int i = 0; i < nodes.Length; i++)
+            {
+                InnerNode inner = (InnerNode)nodes[i];
+                nodes[i] = inner.Children[ChildFor(inner, keys[i].Span, ChangeId.Latest)];
+                NativeSegment.Prefetch(nodes[i], IndexNode.HeadBytes);
+            }
+
+            Array.ForEach(nodes, node => node.PrefetchParts());
+        }
+
+        return nodes;
+    }
+
+    /// <summary><see cref="Seek"/> within one leaf.</summary>
+    internal IndexCursor SeekIn(LeafNode leaf, ReadOnlySpan<byte> key, ChangeId id)
+    {
         ReadOnlySpan<Slot> slots = leaf.Slots;
         (int low, int high) = leaf.Heads.Narrow(key);
         while (low < high)
@@ -269,6 +295,9 @@ internal sealed class VersionIndex(Arena arena)
             leaf.Previous?.Next = leaf.Next;
             leaf.Next?.Previous = leaf.Previous;
             _leaves--;
+
+            // It may still be somebody's hint.
+            leaf.Splice(0, leaf.Count);
         }
 
         parent.Children.RemoveAt(position);

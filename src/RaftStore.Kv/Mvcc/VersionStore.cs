@@ -74,9 +74,13 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>Looks up a key, to write it.</summary>
-    internal VersionedKey Find(ReadOnlySpan<byte> key)
+    /// <param name="key">The key.</param>
+    /// <param name="likelyLeaf">Any node that the index has or had; see <see cref="VersionIndex.FindLeaves"/>.</param>
+    internal VersionedKey Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
-        IndexCursor after = Index.Seek(key, ChangeId.Latest);
+        // Between two slots of a leaf, a position is right however the leaf was found.
+        IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
+            ? inside : Index.Seek(key, ChangeId.Latest);
         return new VersionedKey(after, VersionBefore(after, key));
     }
 

@@ -32,6 +32,17 @@ internal sealed class LoginTable : Table
 
     internal override TableView Freeze() => _view ??= new LoginsView(_logins, _sum);
 
+    /// <summary>Ends all logins.</summary>
+    internal void Clear()
+    {
+        foreach (Login login in _logins.Values)
+        {
+            Remove(login);
+        }
+
+        _view = null;
+    }
+
     /// <summary>Adds a login, and removes those that are over.</summary>
     /// <param name="nowMs">The time of the login, in milliseconds since 1970.</param>
     internal void Add(Login login, long nowMs)

@@ -7,6 +7,8 @@ namespace RaftStore.Kv.Transactions;
 /// <summary>The branch of a transaction that is carried out. All comparisons, including those of nested transactions, see the state before it.</summary>
 internal sealed class ChosenBranch(TransactionPlan plan)
 {
+    private const int MinPrefetched = 8;
+
     /// <summary>The number of the first comparison that does not hold, counted from 0; -1 if all hold.</summary>
     internal int FailedCompare { get; private set; } = -1;
 
@@ -18,6 +20,13 @@ internal sealed class ChosenBranch(TransactionPlan plan)
 
     /// <summary>The commands to carry out, each with the branch if it is a nested transaction.</summary>
     internal (ReadOnlyMemory<byte> Command, ChosenBranch? Nested)[] Operations { get; private set; } = [];
+
+    /// <summary>After <see cref="Prefetch"/>: for each operation, the leaf of its key if it is a put. Null for a short branch.</summary>
+    internal IndexNode[]? LikelyLeaves { get; private set; }
+
+    /// <summary>Looks up the keys of all puts together. Only the writer's thread may call it.</summary>
+    internal void Prefetch(VersionStore store) => LikelyLeaves = Operations.Length < MinPrefetched ? null
+        : store.Index.FindLeaves(Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command)));
 
     /// <summary>Compares while it is enumerated. It pauses between batches of the keys of a range.</summary>
     /// <param name="maxSeenBytes">Counts down what <see cref="Seen"/> holds here and in nested branches. Below 0, nothing more is copied, and the transaction

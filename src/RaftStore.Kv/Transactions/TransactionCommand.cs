@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
@@ -8,6 +9,8 @@ namespace RaftStore.Kv.Transactions;
 /// <summary>Carries out a <see cref="KvTransaction"/>.</summary>
 internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 {
+    private const int MaxBorrowedBytes = 64 << 10;
+
     private readonly TransactionPlan _plan;
 
     private TransactionCommand(TransactionPlan plan) => _plan = plan;
@@ -18,7 +21,9 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     static byte ICommand<TransactionCommand>.Kind => KvTransaction.Kind;
 
     static bool ICommand<TransactionCommand>.MayGrow(ReadOnlySpan<byte> bytes)
-        => TransactionPlan.Read(bytes.ToArray(), out TransactionPlan plan) is not null || plan.MayGrow;
+        => Inspect(bytes, static (error, plan) => error is not null || plan.MayGrow);
+
+    static string? ICommand<TransactionCommand>.Check(ReadOnlySpan<byte> bytes) => Inspect(bytes, static (error, _) => error);
 
     static bool ICommand<TransactionCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
@@ -41,6 +46,22 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
         entry.GoOnWith(CheckAndCarryOut(_plan, entry));
         return entry.Result;
+    }
+
+    /// <summary>Decodes a transaction in a borrowed buffer, which the result must not refer to.</summary>
+    private static T Inspect<T>(ReadOnlySpan<byte> bytes, Func<string?, TransactionPlan, T> inspect)
+    {
+        // The shared pool would keep a long buffer for each thread and core.
+        byte[]? borrowed = bytes.Length <= MaxBorrowedBytes ? ArrayPool<byte>.Shared.Rent(bytes.Length) : null;
+        Memory<byte> copy = (borrowed ?? new byte[bytes.Length]).AsMemory(0, bytes.Length);
+        bytes.CopyTo(copy.Span);
+        T result = inspect(TransactionPlan.Read(copy, out TransactionPlan plan), plan);
+        if (borrowed is not null)
+        {
+            ArrayPool<byte>.Shared.Return(borrowed);
+        }
+
+        return result;
     }
 
     private static IEnumerator CheckAndCarryOut(TransactionPlan plan, AppliedEntry entry)
@@ -70,8 +91,9 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     private static IEnumerator CarryOut(ChosenBranch branch, AppliedEntry entry)
     {
         List<KvResult> parts = new(branch.Operations.Length);
-        foreach ((ReadOnlyMemory<byte> command, ChosenBranch? nested) in branch.Operations)
+        foreach ((int i, (ReadOnlyMemory<byte> command, ChosenBranch? nested)) in branch.Operations.Index())
         {
+            entry.LikelyLeaf = branch.LikelyLeaves?[i];
             if (nested is not null)
             {
                 entry.GoOnWith(CarryOut(nested, entry));

@@ -125,10 +125,15 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private KvStatus Add(ChosenBranch branch)
     {
         _resultBytes += branch.SeenBytes;
-        foreach ((ReadOnlyMemory<byte> command, ChosenBranch? nested) in branch.Operations)
+        if (state is not null)
+        {
+            branch.Prefetch(store);
+        }
+
+        foreach ((int i, (ReadOnlyMemory<byte> command, ChosenBranch? nested)) in branch.Operations.Index())
         {
             _resultBytes += ++_operations > KvTransaction.MaxPlainTotal ? KvResult.HeaderBytes : 0;
-            KvStatus status = nested is not null ? Add(nested) : Add(command.Span);
+            KvStatus status = nested is not null ? Add(nested) : Add(command.Span, branch.LikelyLeaves?[i]);
             if (status != KvStatus.Done)
             {
                 return status;
@@ -138,11 +143,11 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         return _rangeKeys > limits.RangeKeysMax || _resultBytes > KvCommand.ResultBytesMax ? KvStatus.RangeTooLarge : KvStatus.Done;
     }
 
-    private KvStatus Add(ReadOnlySpan<byte> command)
+    private KvStatus Add(ReadOnlySpan<byte> command, IndexNode? likelyLeaf)
     {
         if (CommandLayout.TryRead(command, out PutCommand put))
         {
-            return AddPut(put, state!);
+            return AddPut(put, store.Find(put.Key, likelyLeaf), state!);
         }
 
         if (CommandLayout.TryRead(command, out DeleteCommand delete))
@@ -163,9 +168,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         return CommandLayout.TryRead(command, out ReadRangeCommand read) ? AddRead(read.Query) : KvStatus.Done;
     }
 
-    private KvStatus AddPut(in PutCommand put, KvState changed)
+    private KvStatus AddPut(in PutCommand put, in VersionedKey was, KvState changed)
     {
-        VersionedKey was = store.Find(put.Key);
         _needsOldVersions |= NeedsOldVersion(put);
         _putBytes += put.StoredBytes(was);
         _growthBytes += put.GrowthBytes(was);

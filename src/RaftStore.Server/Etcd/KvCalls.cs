@@ -17,7 +17,7 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
         RangeQuery query = EtcdMessages.ToQuery(request);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
         ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request), isShort ? ResumeOn.Pump : ResumeOn.ThreadPool);
-        KvReader reader = read.Reader ?? throw EtcdErrors.Of(read.Problem!);
+        KvReader reader = read.Reader ?? throw RefusalOf(call, query, read.Problem!);
         RangeResponse? response = null;
         try
         {
@@ -53,7 +53,7 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
         }
 
         using ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request));
-        RangeCursor cursor = (read.Reader ?? throw EtcdErrors.Of(read.Problem!)).Read(query);
+        RangeCursor cursor = (read.Reader ?? throw RefusalOf(call, query, read.Problem!)).Read(query);
         if (await store.Responses.HoldAsync(call.Http!, 2 * CallMemory.BytesForChunks(cursor.Measure().LongestBytes)) is { } refused)
         {
             throw EtcdErrors.OfMemory(refused);
@@ -157,6 +157,11 @@ internal sealed class KvCalls(NodeHost host, StoreService store)
             Release(call, outcome.Reader, response);
         }
     }
+
+    /// <summary>Whoever may not read a range learns nothing about its history.</summary>
+    private RpcException RefusalOf(EtcdCall call, RangeQuery query, Problem problem) => EtcdErrors.Of(
+        problem.Type.Status is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
+        && !store.MayStillRead(call.Service, query.Range) ? Permissions.Refuse(true) : problem);
 
     private static ReadTerms TermsOf(RangeRequest request)
         => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };

@@ -27,7 +27,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         List<(int Seed, string Difference)> differing = [];
         foreach (int seed in Enumerable.Range(first, count))
         {
-            if (await CompareAsync(new RandomSteps(seed).Make(topic)) is { } found)
+            if (await CompareAsync(new RandomSteps(topic, seed).Make()) is { } found)
             {
                 differing.Add((seed, found));
                 output.WriteLine($"SEED={seed}\n{found}");
@@ -36,7 +36,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
 
         if (differing is [var example, ..])
         {
-            (List<Step> fewest, string difference) = await ShrinkAsync(new RandomSteps(example.Seed).Make(topic), example.Difference, CompareAsync);
+            (List<Step> fewest, string difference) = await ShrinkAsync(new RandomSteps(topic, example.Seed).Make(), example.Difference, CompareAsync);
             Assert.Fail($"{differing.Count} of {count} sequences differ. SEED={example.Seed}, shrunk:\n{string.Join('\n', fewest)}\n\n{difference}");
         }
 

@@ -15,7 +15,7 @@ public enum Topic
 
 /// <summary>Makes random calls over so few keys, leases and names that they meet often. It avoids the differences that <c>docs/etcd.md</c>
 /// lists, such as which of two faults of a request is named.</summary>
-internal sealed class RandomSteps(int seed)
+internal sealed class RandomSteps(Topic topic, int seed)
 {
     public static readonly string[] Keys = ["a", "a/1", "a/2", "b", "b\0", "c"];
 
@@ -25,7 +25,7 @@ internal sealed class RandomSteps(int seed)
 
     private readonly Random _random = new(seed);
 
-    public List<Step> Make(Topic topic) =>
+    public List<Step> Make() =>
     [
         .. Enumerable.Range(1, topic == Topic.Queues ? 4 : 2).Select(id => Step.Of("lease/grant", new { ID = id, TTL = 600 })),
         .. topic == Topic.Auth ? EnableAuth() : [],
@@ -109,7 +109,7 @@ internal sealed class RandomSteps(int seed)
         create_request = new
         {
             key = One(Keys),
-            range_end = End(),
+            range_end = topic == Topic.Auth ? One(null, "d") : End(),
             start_revision = Chance(2) ? Revision() : null,
             prev_kv = Chance(2),
             filters = One<string[]?>(null, null, ["NOPUT"], ["NODELETE"]),

@@ -90,9 +90,24 @@ internal sealed class Session(EtcdTransport store) : IDisposable
                 break;
         }
 
-        if ((int?)response["code"] == (int)Grpc.Core.StatusCode.Unauthenticated && step.User is { } user and not Forger)
+        if (step.Path is "auth/enable" or "auth/user/changepw" or "auth/user/delete")
         {
-            _tokens.Remove(user);
+            await TryTokensAsync();
+        }
+    }
+
+    /// <summary>Notes which tokens still work, and forgets the others.</summary>
+    private async Task TryTokensAsync()
+    {
+        foreach (string user in _tokens.Keys.Where(user => user != Forger && _checksPermissions).Order(StringComparer.Ordinal).ToList())
+        {
+            Step probe = Step.Of("kv/range", new { key = "a" }, user);
+            JsonObject response = await (await SendAsync(probe)).FirstAsync();
+            Note(probe, response);
+            if ((int?)response["code"] == (int)Grpc.Core.StatusCode.Unauthenticated)
+            {
+                _tokens.Remove(user);
+            }
         }
     }
 
