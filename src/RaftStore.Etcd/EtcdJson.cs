@@ -25,13 +25,15 @@ internal static class EtcdJson
     };
 
     /// <summary>Reads one message after another. Names may be like <c>range_end</c> or <c>rangeEnd</c>. Unknown fields and null are ignored.</summary>
+    /// <param name="json">UTF-8.</param>
+    /// <param name="maxCount">What follows this many messages is ignored.</param>
     /// <exception cref="JsonException">They are malformed.</exception>
-    public static List<T> Read<T>(ReadOnlySpan<byte> json)
+    public static List<T> Read<T>(ReadOnlySpan<byte> json, int maxCount = 1)
     {
         List<T> messages = [];
         ArrayBufferWriter<byte> normalized = new(json.Length + 1);
         Utf8JsonReader reader = new(json, new JsonReaderOptions { AllowMultipleValues = true, MaxDepth = MaxDepth });
-        while (reader.Read())
+        while (messages.Count < maxCount && reader.Read())
         {
             using JsonDocument message = JsonDocument.ParseValue(ref reader);
             normalized.ResetWrittenCount();

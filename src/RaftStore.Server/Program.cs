@@ -23,6 +23,9 @@ public sealed partial class Program
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
     public static async Task<int> Main(string[] args)
     {
+        // A reload during the start must not end the process. SignalLifetime takes over later.
+        using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
+
         // Handle a finished socket operation on the thread that notices it: waking another one costs more. The runtime reads this when it makes the first
         // socket.
         Environment.SetEnvironmentVariable("DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS", "1");

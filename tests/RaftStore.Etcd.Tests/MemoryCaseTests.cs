@@ -42,6 +42,11 @@ public sealed class MemoryCaseTests : IDisposable
         etcd = Connect(away);
         Assert.Equal(keys, (await etcd.ListAsync("k/")).Kvs!.Count);
 
+        // A full store keeps no history, so the list's revision is gone at once.
+        Task<(int Code, string Output)> listed = ServerProcess.KvctlAsync("list", "k/", "--keys-only", "--endpoints", follower.ClientAddress);
+        await _cluster.HoldsAsync("kvctl has listed", async () => await etcd.PutAsync(Text(KeyOf(0, 202)), new string('v', 32)) > 0 && listed.IsCompleted);
+        Assert.Equal((0, keys), ((await listed).Code, (await listed).Output.Count('\n') + 1));
+
         DeleteRangeResponse deleted = await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") });
         Assert.Equal(keys, deleted.Deleted);
         Assert.Equal(deleted.Header!.Revision + 1, await etcd.PutAsync("after", "v"));

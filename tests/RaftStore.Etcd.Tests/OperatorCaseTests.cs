@@ -51,17 +51,17 @@ public sealed class OperatorCaseTests
     {
         using TestCluster cluster = new(1);
         TestNode node = cluster.Nodes[0];
-        using Socket manager = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified) { ReceiveTimeout = 120_000 };
+        using Socket manager = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
         manager.Bind(new UnixDomainSocketEndPoint(Path.Combine(cluster.Directory, "notify")));
         byte[] state = new byte[100];
 
         node.Start(["env", $"NOTIFY_SOCKET={manager.LocalEndPoint}"]);
 
-        Assert.Equal("READY=1", Encoding.ASCII.GetString(state, 0, manager.Receive(state)));
+        Assert.Equal("READY=1", Encoding.ASCII.GetString(state, 0, await manager.ReceiveAsync(state).WaitAsync(Eventually.Deadline)));
         node.Process.Signal(Signals.Hangup);
         await cluster.PutAsync(node, "k", "v");
         Assert.Equal(0, await node.StopAsync());
-        Assert.Equal("STOPPING=1", Encoding.ASCII.GetString(state, 0, manager.Receive(state)));
+        Assert.Equal("STOPPING=1", Encoding.ASCII.GetString(state, 0, await manager.ReceiveAsync(state).WaitAsync(Eventually.Deadline)));
     }
 
     // As --listen-metrics-urls in the pod that kubeadm 1.34.3 writes for etcd.

@@ -15,7 +15,7 @@ namespace RaftStore.Kv;
 /// 24  i64  the user's number
 /// 32  i64  the revision of the password
 /// 40  i64  when the login ends
-/// 48  i64  the time
+/// 48  i64  the time; from rules version 4 on, 0 only extends a login that still exists
 /// </code>
 /// </remarks>
 public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<LoginCommand>, IKvCommand
@@ -27,6 +27,9 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
 
     /// <inheritdoc/>
     public int ValueBytes => 0;
+
+    /// <summary>Moves the end of a login, unless something else has ended it.</summary>
+    public static LoginCommand Extend(Login login) => new(login, NowMs: 0);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(
@@ -54,7 +57,12 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
     KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)
     {
         // Somebody must get in to make room, so a full store takes logins. Their number is limited.
-        entry.State.Tables.Get<LoginTable>().Add(Login, NowMs);
+        LoginTable logins = entry.State.Tables.Get<LoginTable>();
+        if (NowMs > 0 || entry.State.Rules < RulesVersion.V4 || logins.Contains(Login.Hash))
+        {
+            logins.Add(Login, NowMs);
+        }
+
         return entry.Unchanged(KvStatus.Done);
     }
 }

@@ -32,6 +32,8 @@ internal sealed class LoginTable : Table
 
     internal override TableView Freeze() => _view ??= new LoginsView(_logins, _sum);
 
+    internal bool Contains(UInt128 hash) => _logins.ContainsKey(hash);
+
     /// <summary>Ends all logins.</summary>
     internal void Clear()
     {

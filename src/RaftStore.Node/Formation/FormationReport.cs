@@ -28,7 +28,8 @@ internal static class FormationReport
 
             if (status.IsFormed)
             {
-                return $"{other.Member.Name} belongs to the formed cluster {status.Cluster}, which has no member named {name}: correct this node's --cluster";
+                return $"{other.Member.Name} belongs to the formed cluster {status.Cluster}, which has no member named {name}:"
+                    + " correct this node's --cluster, or, after a restore, add it there with kvctl member add";
             }
 
             if (FoundingList.DescribeDifference(founders, status.Founders, name, other.Member.Name) is { } difference)

@@ -156,7 +156,9 @@ internal sealed class AuthCalls(NodeHost host, AuthService auth, Security.Passwo
         {
             AuthRole role = FindRole(rules, request.Name);
             IEnumerable<KeyPermission> others = role.Permissions.Where(permission => !permission.Keys.IsSameAs(keys));
-            return Change(rules) with { Puts = [role with { Permissions = [.. others, granted] }] };
+            role = role with { Permissions = [.. others, granted] };
+            return role.EncodedBytes <= AuthRecord.BytesMax ? Change(rules) with { Puts = [role] }
+                : throw EtcdErrors.Invalid($"the permissions of a role may take {AuthRecord.BytesMax} bytes; give the user a second role");
         });
     }
 

@@ -22,7 +22,7 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
         HttpContext context, ApiRequest request, Func<EtcdCall, TRequest, Task<TResponse>> answer)
         where TRequest : class, new()
     {
-        (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request);
+        (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, maxCount: 1);
         if (requests is null)
         {
             return unread;
@@ -61,7 +61,7 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
         HttpContext context, ApiRequest request, Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> answer)
         where TRequest : class, new()
     {
-        (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request);
+        (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, int.MaxValue);
         if (requests is null)
         {
             return unread;
@@ -147,18 +147,19 @@ internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGua
 
     /// <summary>Reads the body. An empty one is a request without fields.</summary>
     /// <returns>At least one message; or none, and either the problem, or null if the client has got its answer.</returns>
-    private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request)
+    private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
         where T : new()
     {
         using BodyBuffer body = bodies.NewBuffer();
-        if (await bodies.ReadAsync(context, request.Route, body) is { } refused)
+        ApiRoute route = request.Caller.Refusal is null ? request.Route : request.Route with { BodyLimit = CallMemory.CheckPublicAsync };
+        if (await bodies.ReadAsync(context, route, body) is { } refused)
         {
             return (null, refused);
         }
 
         try
         {
-            return (body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span), null);
+            return (body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span, maxCount), null);
         }
         catch (JsonException malformed)
         {

@@ -111,6 +111,12 @@ internal sealed class LeaseCalls(NodeHost host, StoreService store, ServerSettin
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
         KvView view = await ReadAsync(call);
+        AccountRights rights = view.Table<AuthView>().RightsOf(call.Service.Caller.Account);
+        if (!rights.IsEverything && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => rights.MayRead(key))))
+        {
+            throw EtcdErrors.Of(Permissions.Refuse(true));
+        }
+
         return new LeaseLeasesResponse
         {
             Header = host.HeaderAt(view.Revision),

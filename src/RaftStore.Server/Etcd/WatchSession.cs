@@ -103,7 +103,7 @@ internal sealed class WatchSession(
             {
                 await EndAsync(cancel.WatchId, new WatchResponse { WatchId = cancel.WatchId, Canceled = true });
             }
-            else if (request.ProgressRequest is not null && !_owesProgress)
+            else if (request.ProgressRequest is not null && !_owesProgress && call.Service.Caller.Refusal is null)
             {
                 _owesProgress = true;
                 _tasks.Add(TellProgressAsync());

@@ -23,7 +23,11 @@ internal static class PeerInquiry
         using PeerSocket socket = sockets.Connect(address, timeoutMs);
         socket.SendAll(HandshakeFrames.Encode(HandshakeRules.MakeInquiry(asker)), timeoutMs);
         NodeSighting node = Introduction.Read(HandshakeFrames.ReadWelcome(socket, timeoutMs, AnswerBytesMax));
-        socket.CheckIsOf(node.Name, node.PeerAddress, address);
+        bool needsStatedHost = !socket.IsOf(node.Name, address) && socket.IsOf(node.Name, node.PeerAddress);
+        socket.CheckIsOf(node.Name, needsStatedHost && LeadsTo(node.PeerAddress, address) ? node.PeerAddress : address);
         return node;
     }
+
+    /// <summary>Discovery calls IP addresses, and certificates name hosts. The host that a node states counts only if DNS agrees.</summary>
+    private static bool LeadsTo(string stated, string called) => PeerAddress.Parse(stated).Resolve().Intersect(PeerAddress.Parse(called).Resolve()).Any();
 }

@@ -128,7 +128,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         {
             _ = Task.Run(async () =>
             {
-                LoginCommand command = new(new Login(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs), nowMs);
+                LoginCommand command = LoginCommand.Extend(new Login(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
                 ReadOnlyMemory<byte> acting = ActingCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
                 if ((await host.Replica!.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
                 {

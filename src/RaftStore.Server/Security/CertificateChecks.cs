@@ -11,6 +11,9 @@ internal static class CertificateChecks
     /// <summary>OpenSSL refuses shorter RSA keys at its usual security level.</summary>
     private const int MinRsaBits = 2048;
 
+    /// <summary>The curves of ECDSA in RFC 8446, section 4.2.3.</summary>
+    private static readonly string?[] TlsCurves = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
+
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
@@ -50,13 +53,17 @@ internal static class CertificateChecks
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
         bool mayServe = own.Extensions.OfType<X509EnhancedKeyUsageExtension>().All(usage => usage.EnhancedKeyUsages[ServerAuth.Value!] is not null);
-        bool lacksChain = current?.Certificate is { IntermediateCertificates.Count: > 0 } old && old.TargetCertificate.Issuer == own.Issuer
-            && credentials.Certificate.IntermediateCertificates.Count == 0;
+        X509Certificate2? old = current?.Certificate.TargetCertificate;
+        string? knownRoot = current?.Certificate.IntermediateCertificates.LastOrDefault()?.Issuer;
+        bool lacksChain = knownRoot is not null && knownRoot != own.Issuer && credentials.Certificate.IntermediateCertificates.Count == 0
+            && credentials.Authorities?.Any(authority => authority.Subject == own.Issuer) != true;
+        bool lostIssuer = old is not null && old.Issuer != old.Subject && own.Issuer == own.Subject;
         string host = ClientUrl.TryParse(settings.Advertise, out ClientUrl url) ? url.Endpoint.Host : "";
         return new[]
         {
             mayServe ? null : "lacks the extended key usage serverAuth: ask for a server certificate", CheckKey(own),
-            lacksChain ? $"comes without the certificate of {own.Issuer}: append that to the file" : null,
+            lostIssuer ? "is self-signed, unlike the one in use: if clients trust it, restart the node" : null,
+            lacksChain ? $"comes without the certificate of {own.Issuer}: append that to the file; if clients trust it as a root, restart the node" : null,
             own.Names(host) ? null : $"does not name {host}, the host of --advertise: add that to its subject alternative names",
         }.OfType<string>();
     }
@@ -76,6 +83,10 @@ internal static class CertificateChecks
     private static string? CheckKey(X509Certificate2 certificate)
     {
         using RSA? key = certificate.GetRSAPublicKey();
-        return key?.KeySize < MinRsaBits ? $"has an RSA key of {key.KeySize} bits: use at least {MinRsaBits}" : null;
+        using ECDsa? curveKey = certificate.GetECDsaPublicKey();
+        return key?.KeySize < MinRsaBits ? $"has an RSA key of {key.KeySize} bits: use at least {MinRsaBits}"
+            : key is null && !TlsCurves.Contains(curveKey?.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value)
+                ? "has a key that TLS 1.3 cannot use here: use RSA, or one of the curves P-256, P-384 and P-521"
+            : null;
     }
 }

@@ -74,8 +74,7 @@ internal sealed class MemberReachability(NodeHost host)
 
     private static Problem Unreachable(NewMember added, string trouble) => new(
         ProblemType.MemberUnreachable,
-        $"No node answers at {added.Peer} ({trouble.TrimEnd('.')}). Start {added.Name} with --join, or correct the address."
-        + " ?force=true adds it anyway, for a node that starts later.");
+        $"No node answers at {added.Peer} ({trouble.TrimEnd('.')}). Start {added.Name} with --join, or correct the address.");
 
     private static Problem? Refusal(string? reason, string peer) => reason is null
         ? null

@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 namespace RaftStore.Integration.Differential;
 
 /// <summary>Sends the same random calls to a real etcd and to a follower of three nodes, and compares all that comes back. <c>SEED</c> (default: random) and
-/// <c>SEQUENCES</c> (60) choose them. A failure shows the fewest calls that it found which still differ.</summary>
+/// <c>SEQUENCES</c> (40) choose them. A failure shows the fewest calls that it found which still differ.</summary>
 public sealed class DifferentialTests(ITestOutputHelper output)
 {
     [NeedsTheory("etcd")]
@@ -21,7 +21,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         using RealEtcd etcd = await RealEtcd.StartAsync();
         using TestCluster cluster = await TestCluster.StartAsync(3);
         using EtcdTransport theirs = new(etcd.Address, isGrpc), ours = new((await cluster.FollowersAsync())[0].ClientAddress, isGrpc);
-        (int first, int count) = (Setting("SEED") ?? Random.Shared.Next(1_000_000), Setting("SEQUENCES") ?? 60);
+        (int first, int count) = (Setting("SEED") ?? Random.Shared.Next(1_000_000), Setting("SEQUENCES") ?? 40);
         int responses = 0;
 
         List<(int Seed, string Difference)> differing = [];

@@ -24,6 +24,7 @@ internal sealed class RandomSteps(Topic topic, int seed)
     private static readonly string[] Users = ["ada", "bob@b.example", "root"];
 
     private readonly Random _random = new(seed);
+    private string _lastKey = "";
 
     public List<Step> Make() =>
     [
@@ -79,7 +80,7 @@ internal sealed class RandomSteps(Topic topic, int seed)
             25 => Step.Of("auth/role/add", new { name = role }, admin),
             26 => Step.Of("auth/role/delete", new { role }, admin),
             27 or 28 or 29 => Grant(role) with { User = admin },
-            30 or 31 => Step.Of("auth/role/revoke", new { role, key = One(Keys), range_end = End() }, admin),
+            30 or 31 => Step.Of("auth/role/revoke", new { role, key = Key(), range_end = End() }, admin),
             32 or 33 => Step.Of("auth/role/get", new { role }, Sender()),
             34 => Step.Of(One("auth/user/list", "auth/role/list"), user: admin),
             _ => Step.Of(One("auth/enable", "auth/enable", "auth/disable"), user: admin),
@@ -117,7 +118,7 @@ internal sealed class RandomSteps(Topic topic, int seed)
     });
 
     private Step Grant(string name) =>
-        Step.Of("auth/role/grant", new { name, perm = new { permType = One("READ", "WRITE", "READWRITE", "READWRITE"), key = One(Keys), range_end = End() } });
+        Step.Of("auth/role/grant", new { name, perm = new { permType = One("READ", "WRITE", "READWRITE", "READWRITE"), key = Key(), range_end = End() } });
 
     private object Txn(int depth) => new { compare = Some(2, Compare), success = Some(3, () => Operation(depth)), failure = Some(2, () => Operation(depth)) };
 
@@ -135,7 +136,7 @@ internal sealed class RandomSteps(Topic topic, int seed)
             ("VERSION", "version", _random.Next(3)), ("CREATE", "create_revision", Revision()), ("CREATE", "create_revision", 0),
             ("MOD", "mod_revision", Revision()), ("VALUE", "value", Value()), ("LEASE", "lease", _random.Next(3)));
         string result = One("EQUAL", "GREATER", "LESS", "NOT_EQUAL");
-        return new() { ["key"] = One(Keys), ["range_end"] = Chance(3) ? End() : null, ["result"] = result, ["target"] = target, [field] = value };
+        return new() { ["key"] = Key(), ["range_end"] = Chance(3) ? End() : null, ["result"] = result, ["target"] = target, [field] = value };
     }
 
     private object Put(bool mayKeep)
@@ -145,14 +146,14 @@ internal sealed class RandomSteps(Topic topic, int seed)
         return new { key = One(Keys), value = ignore_value ? null : Value(), lease, prev_kv = Chance(2), ignore_value, ignore_lease };
     }
 
-    private object Delete() => new { key = One(Keys), range_end = End(), prev_kv = Chance(2) };
+    private object Delete() => new { key = Key(), range_end = End(), prev_kv = Chance(2) };
 
     private object Range(bool isInTxn = false)
     {
         string? sort_order = One(null, null, "ASCEND", "DESCEND");
         return new
         {
-            key = One(Keys),
+            key = Key(),
             range_end = End(),
             limit = One(0, 0, 1, 2),
             revision = !isInTxn && Chance(3) ? Revision() : null,
@@ -168,7 +169,11 @@ internal sealed class RandomSteps(Topic topic, int seed)
 
     private string Sender() => One(["ada", .. Users]);
 
-    private string? End() => One(null, null, "a0", "b", "c", "d", "\0");
+    private string Key() => _lastKey = One(Keys);
+
+    /// <summary>An end for the last key. With permissions, the range is never empty.</summary>
+    private string? End() => One(null, null, "a0", "b", "c", "d", "\0") is var end && topic == Topic.Auth && end is not (null or "\0")
+        && string.CompareOrdinal(end, _lastKey) <= 0 ? "d" : end;
 
     private string Value() => One("", "x", "y", "z");
 

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Transactions;
@@ -6,6 +7,39 @@ public sealed class TransactionTests
 {
     private readonly KvStore _store = new();
     private long _index;
+
+    // The leaves of all keys are looked up first. Earlier operations then split them, and reclaiming merges them.
+    [Fact]
+    public void Operations_ManyThatRepeatTheirKeys_AreAppliedInOrder()
+    {
+        Random random = new(31);
+        KvStore store = Bytes.Store(new KvLimits { HistoryPercent = 0, HistoryRevisionsMin = 0 });
+        Step.UpgradeTo(RulesVersion.Latest).ApplyTo(store);
+        SortedDictionary<int, long> versions = [];
+        for (int round = 0; round < 300; round++)
+        {
+            (int start, int width) = (random.Next(3000), 1 << random.Next(3, 12));
+            byte[][] operations = [.. Enumerable.Range(0, 120).Select(_ => start + random.Next(width))
+                .Select(key => random.Next(80) == 0 ? Delete(key) : Put(key))];
+
+            Assert.Equal(KvStatus.Done, new Step(CommandGenerators.EncodeTransaction([], [operations], [])).ApplyTo(store, random.Next(2, 200)).Status);
+
+            Assert.Equal(versions.Select(key => (Bytes.Text(Bytes.Numbered("k", key.Key)), key.Value)),
+                store.Current.ItemsAt(store.Current.Revision).Select(item => (Bytes.Text(item.Key), item.Version)));
+        }
+
+        byte[] Put(int key)
+        {
+            versions[key] = versions.GetValueOrDefault(key) + 1;
+            return PutCommand.Encode(Bytes.Numbered("k", key), "v"u8);
+        }
+
+        byte[] Delete(int key)
+        {
+            Enumerable.Range(key, 200).ToList().ForEach(deleted => versions.Remove(deleted));
+            return DeleteRangeCommand.Encode(Bytes.Range(Bytes.Numbered("k", key), Bytes.Numbered("k", key + 200)));
+        }
+    }
 
     [Fact]
     public void Operations_ShareOneRevision_AndSeeEarlierWrites()

@@ -158,11 +158,26 @@ public sealed class EtcdCornerTests : IAsyncLifetime, IDisposable
 
         for (int i = 0; i < 2; i++)
         {
+            await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
             WatchResponse refused = await NextAsync(stream);
             Assert.Equal((true, true, -1, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"),
                 (refused.Created, refused.Canceled, refused.WatchId, refused.CancelReason));
         }
+    }
+
+    [Fact]
+    public async Task Calls_WithoutThePermission_GetNoLeasesAndNoMemory()
+    {
+        await _etcd.PutAsync("k", "v", (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id);
+        await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "ada", Password = "hers" });
+        await EnableAuthAsync(_etcd);
+        using StringContent watches = new(string.Concat(Enumerable.Repeat("""{"create_request":{"key":"aw=="}}""", 1000)));
+
+        Metadata ada = await LogInAsync(_etcd, "ada", "hers");
+
+        Assert.Equal(StatusCode.PermissionDenied, (await _etcd.RefusalAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), ada)).Code);
+        Assert.Contains("too large", await (await _server.Client.PostAsync("/v3/watch", watches)).Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -90,6 +90,7 @@ public sealed class JsonGatewayTests(OneNode node)
     [InlineData("""{"key":"bWFwcGluZw==","other":{"a":[1]},"keysOnly":true}""")]
     [InlineData("""{"key":"bWFwcGluZw==","limit":null,"sort_order":null,"count_only":null,"range_end":null,"keys_only":true}""")]
     [InlineData("""{"key":"bWFwcGluZw==","limit":"5","revision":0,"sort_order":1,"sortTarget":"KEY","keys_only":true}""")]
+    [InlineData("""{"key":"bWFwcGluZw==","keys_only":true} and more""")]
     public async Task Request_AnyFormOfTheMapping_IsRead(string body)
     {
         await node.Client.PutAsync("/v1/kv/mapping", new StringContent("v"));

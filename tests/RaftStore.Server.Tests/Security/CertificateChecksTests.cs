@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Server.Security;
 using RaftStore.Server.Settings;
@@ -61,6 +62,37 @@ public sealed class CertificateChecksTests : IDisposable
         files.Look();
 
         Assert.Equal("next", files.Current.Certificate.TargetCertificate.GetNameInfo(X509NameType.SimpleName, forIssuer: true));
+    }
+
+    // Authorities rotate their intermediates, and somebody deploys cert.pem instead of fullchain.pem.
+    [Fact]
+    public void Renewal_WithoutItsChain_IsRefused()
+    {
+        using TestAuthority first = new("first", _authority), second = new("second", _authority);
+        (TlsPaths used, TlsPaths renewed) = (first.Issue("node", "n1.store.test") with { Authorities = null }, second.Issue("node", "n1.store.test"));
+        File.AppendAllText(used.Certificate, "\n" + File.ReadAllText(first.AuthorityPath));
+        using TlsFiles files = new(used, "clients", (next, current) => CertificateChecks.ForClients(next, current, Node), _log);
+        File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
+        File.Copy(renewed.Key, used.Key, overwrite: true);
+
+        files.Look();
+
+        Assert.Contains("without the certificate of CN=second", _log.Lines.Last(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("1.3.132.0.10", "P-256")]
+    [InlineData("1.3.132.0.34", "self-signed")]
+    public void Renewal_WithAnOddCurveOrSelfSigned_IsRefused(string curve, string reason)
+    {
+        using TlsFiles files = Open(isForPeers: false);
+        using var key = ECDsa.Create(ECCurve.CreateFromValue(curve));
+        using X509Certificate2 made = new CertificateRequest("CN=n1", key, HashAlgorithmName.SHA256).CreateSelfSigned(DateTime.Now, DateTime.Now.AddDays(1));
+
+        IEnumerable<string> faults = CertificateChecks.ForClients(
+            TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), null), files.Current, Node);
+
+        Assert.Contains(reason, faults.First(), StringComparison.Ordinal);
     }
 
     private TlsFiles Open(bool isForPeers) => new(_authority.Issue("node", "n1.store.test"), "test",

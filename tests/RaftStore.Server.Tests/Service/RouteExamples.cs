@@ -3,10 +3,8 @@ using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
-using System.Text.Json;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Server.Etcd;
 using RaftStore.Server.Http;
 using RaftStore.Server.Service;
 
