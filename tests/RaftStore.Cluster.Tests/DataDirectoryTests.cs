@@ -22,7 +22,7 @@ public sealed class DataDirectoryTests
         Assert.Equal(3, await wiped.Process.ExitCodeAsync());
         string lastLine = LastLine(wiped.Process.Output);
         Assert.Contains(wiped.Name, lastLine, StringComparison.Ordinal);
-        Assert.Contains("--join", lastLine, StringComparison.Ordinal);
+        Assert.Contains("kvctl member replace", lastLine, StringComparison.Ordinal);
         Assert.Equal("v", (await cluster.GetAsync(other, "k")).Value);
         await cluster.PutAsync(other, "k", "v2");
     }

@@ -96,7 +96,7 @@ public sealed class BoundaryTests
         await using TestServer server = await TestServer.StartReadyAsync();
 
         RawAnswer evil = await RawHttp.SendAsync(server.BaseAddress,
-            "GET /livez HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: localhost\r\nForwarded: host=localhost\r\nConnection: close\r\n\r\n", []);
+            "GET /v1/kv HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: localhost\r\nForwarded: host=localhost\r\nConnection: close\r\n\r\n", []);
 
         ProblemAssert.Is(ProblemType.HostNotAllowed, evil, isWrite: false);
     }

@@ -73,8 +73,8 @@ public sealed class OwnServerTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("advertise", "http://told.example:80"));
 
-        RawAnswer told = await RawHttp.SendAsync(server.BaseAddress, "GET /livez HTTP/1.1\r\nHost: told.example\r\nConnection: close\r\n\r\n", []);
-        RawAnswer other = await RawHttp.SendAsync(server.BaseAddress, "GET /livez HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n\r\n", []);
+        RawAnswer told = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: told.example\r\nConnection: close\r\n\r\n", []);
+        RawAnswer other = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n\r\n", []);
 
         Assert.Equal(200, told.Status);
         ProblemAssert.Is(ProblemType.HostNotAllowed, other, isWrite: false);

@@ -256,7 +256,11 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime, IDisposable
             {
                 using HttpResponseMessage response = await _server.Client.SendAsync(request, timeout.Token);
                 string headers = $"{response.Headers}{response.TrailingHeaders}";
-                if (response.StatusCode == HttpStatusCode.InternalServerError || headers.Contains("Exception was", StringComparison.Ordinal))
+
+                // etcd's locks and elections refuse with the code Unknown, which is a 500 too.
+                bool isInternal = response.StatusCode == HttpStatusCode.InternalServerError
+                    && !Regex.IsMatch(await response.Content.ReadAsStringAsync(CancellationToken.None), "\"code\":2[,}]");
+                if (isInternal || headers.Contains("Exception was", StringComparison.Ordinal))
                 {
                     _failures.Add($"{request.Method} {request.RequestUri!.PathAndQuery} {request.Headers} {body}".ReplaceLineEndings(" "));
                 }
