@@ -93,5 +93,8 @@ public sealed class RepairTests
         using SnapshotFileWriter writer = snapshots.Create(new SnapshotMetadata(last.Last, last.ClusterTimeMs, identity.Founders, LengthBytes: 0));
         store.Current.WriteSnapshot(writer);
         writer.Commit();
+
+        // It may name a later entry than the snapshot. Then the node would notice by itself, and not start.
+        File.Delete(CheckpointFile.PathIn(directory.WalPath));
     }
 }
