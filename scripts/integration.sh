@@ -45,10 +45,10 @@ install_etcd() {
   has apt-get && [[ -r $keys ]] || return 1
   # shellcheck disable=SC2016
   mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -v security | sed -n 1p)
-  mkdir -p "$state/partial" "$tools/etcd"
-  echo "deb [signed-by=$keys] $mirror unstable main" >"$state/debian.list"
-  set -- -qq -o "Dir::Etc::SourceList=$state/debian.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$state" -o "Dir::Cache=$state" \
-    -o APT::Sandbox::User=root
+  mkdir -p "$state/lists/partial" "$state/sources" "$tools/etcd"
+  echo "deb [signed-by=$keys] $mirror unstable main" >"$state/sources/debian.list"
+  set -- -qq -o Dir::Etc::SourceList=/dev/null -o "Dir::Etc::SourceParts=$state/sources" -o "Dir::State::Lists=$state/lists" -o "Dir::Cache=$state" \
+    -o Dir::State::Status=/dev/null -o APT::Sandbox::User=root
   apt-get "$@" update && (cd "$state" && apt-get "$@" download etcd-server etcd-client) || return 1
   for package in "$state"/*.deb; do dpkg-deb --extract "$package" "$tools/etcd"; done
   rm -r "$state"
