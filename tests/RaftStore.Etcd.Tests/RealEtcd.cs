@@ -15,7 +15,7 @@ internal sealed class RealEtcd : IDisposable
         _process = Process.Start(new ProcessStartInfo("etcd",
         [
             "--data-dir", dataPath ?? _data.FullName, "--listen-client-urls", Address, "--advertise-client-urls", Address, "--listen-peer-urls", peers,
-            "--initial-advertise-peer-urls", peers, "--initial-cluster", $"default={peers}", "--log-level", "error", "--bcrypt-cost", "4",
+            "--initial-advertise-peer-urls", peers, "--initial-cluster", $"default={peers}", "--log-level", "panic", "--bcrypt-cost", "4",
 
             // With batches, 3.5.30 now and then refuses root just after users have changed.
             "--backend-batch-limit", "1",

@@ -77,7 +77,8 @@ public sealed class EtcdMaintenanceTests
         await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision + 1, Physical = true });
 
         await AssertNoSpaceAsync(etcd, 1);
-        Assert.Equal(HttpStatusCode.ServiceUnavailable, (await server.Client.GetAsync("/health")).StatusCode);
+        using HttpResponseMessage health = await server.Client.GetAsync("/health");
+        Assert.Equal((HttpStatusCode.ServiceUnavailable, """{"health":"false"}"""), (health.StatusCode, await health.Content.ReadAsStringAsync()));
         Assert.True(await HasAlarmAsync(etcd, AlarmAction.Deactivate));
         Assert.Equal(revision + 2, await etcd.PutAsync("k", "1"));
         Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
