@@ -31,7 +31,11 @@ public sealed partial class GuideTests
     [GeneratedRegex("(?<=revision |revision\":|lease |Fweb=)[0-9]+")]
     private static partial Regex Revision();
 
-    private static string WithoutNumbers(string printed) => Revision().Replace(printed, "N").TrimEnd('\n');
+    /// <summary>On a slow machine, <c>kvctl lock</c> also says that it is waiting.</summary>
+    [GeneratedRegex("kvctl: .*; waiting.*\n")]
+    private static partial Regex WaitingNote();
+
+    private static string WithoutNumbers(string printed) => Revision().Replace(WaitingNote().Replace(printed, ""), "N").TrimEnd('\n');
 
     private static async Task<string> RunAsync(TestCluster cluster, string script)
     {

@@ -54,7 +54,7 @@ public sealed class WordTests
     public void Source_CallsHidingSyncErrors_AreAbsent()
         => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal)), SwallowsSyncErrors, codeOnly: true));
 
-    // ClientTls needs the callback to learn a client's authority, and TrustAnchors to trust an intermediate one. ClientTlsTests and TrustAnchorsTests show
+    // ClientTls needs the callback to learn a client's authority, and TrustAnchors to trust an intermediate one. ClientTlsTests and PeerTlsTests show
     // that they refuse foreign, forged, expired and missing certificates.
     [Fact]
     public void Source_SkippedCertificateChecks_AreAbsent()

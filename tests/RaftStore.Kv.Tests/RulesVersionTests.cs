@@ -153,6 +153,20 @@ public sealed class RulesVersionTests
         Assert.False(_store.Current.Table<LoginsView>().TryFind(1, out _));
     }
 
+    // Defect: the delete was refused in the middle of the transaction, which stopped every node.
+    [Fact]
+    public void Transaction_PutsIntoALimitedRangeAndDeletesIt_IsCarriedOut()
+    {
+        Step.UpgradeTo(RulesVersion.V4).ApplyTo(_store);
+        Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("rangeKeysMax")!, 1)]));
+        Apply(PutCommand.Encode("b"u8, "v"u8));
+        byte[][] operations = [PutCommand.Encode("c"u8, "v"u8), DeleteRangeCommand.Encode(Bytes.Range("a", null))];
+
+        KvResult result = Apply(CommandGenerators.EncodeTransaction([], [operations], []));
+
+        Assert.Equal((KvStatus.Done, 0L), (result.Status, _store.Current.KeyCount));
+    }
+
     private void EnableAuth(RulesVersion rules)
     {
         Step.UpgradeTo(rules).ApplyTo(_store);

@@ -109,7 +109,9 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KvState state = entry.State;
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
-        if (count > state.Limits.RangeKeysMax)
+
+        // A transaction has checked the keys from before it. It may have put more since.
+        if (!entry.HasCheckedRoom && count > state.Limits.RangeKeysMax)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
         }
