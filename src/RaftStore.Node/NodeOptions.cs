@@ -28,7 +28,8 @@ public sealed record NodeOptions
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
     /// <summary>A snapshot is also taken once replaying the log would take more <see cref="KvStore.Steps"/> than this, and than half the number of versions.
-    /// A step takes a few times as long as loading a version, and a short entry may have millions.</summary>
+    /// A step takes a few times as long as loading a version, and a short entry may have millions. During a burst of writes the limit is four
+    /// times as high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
     /// <summary>The largest quota that this node has memory for, in bytes; 0 if it takes no part in choosing the cluster's.</summary>

@@ -38,8 +38,8 @@ public static class WatchHistory
             {
                 // As in etcd, what a compacted revision replaced is not reported.
                 bool withPrevious = query.WantsPrevious && message.Revision > reader.View.CompactedRevision;
-                int previousBytes = withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.KeyAndValue.Length : 0;
-                messageBytes += WatchedChange.MemoryOf(1, change.Item.KeyAndValue.Length + previousBytes);
+                int previousBytes = withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.Length : 0;
+                messageBytes += WatchedChange.MemoryOf(1, change.Item.Length + previousBytes);
                 if (doneBytes + messageBytes <= maxBytes)
                 {
                     message.Add(WatchedChange.Copy(change, withPrevious));

@@ -181,11 +181,12 @@ internal sealed class CoreState
 
     /// <summary>Records that everything up to <paramref name="index"/>, the end of a batch, is applied, or is in a state that replaced the applied
     /// one.</summary>
-    public void ApplyTo(long index)
+    /// <param name="replicatedIndex">The last entry that no follower needs from this node; 0 if that is not known.</param>
+    public void ApplyTo(long index, long replicatedIndex = 0)
     {
         Invariant.Check(index <= CommitIndex, $"applied up to {index}, but only {CommitIndex} is committed");
         Log.ApplyTo(index);
-        Log.Evict(Durability.DurableIndex);
+        Log.Evict(Durability.DurableIndex, replicatedIndex);
         _configurations.AppliedTo(index);
         Freshness.Applied(index);
     }

@@ -167,7 +167,7 @@ public sealed partial class RaftNode
 
     /// <summary>Call this once the batches up to that index are applied and visible to readers.</summary>
     /// <exception cref="RaftInvariantException">The index does not end a committed batch, or was already applied.</exception>
-    public void Applied(long index) => _state.ApplyTo(index);
+    public void Applied(long index) => _state.ApplyTo(index, _role is Leader leader ? leader.ReplicatedIndex : index);
 
     /// <summary>Call this once the disk has finished that request and everything in it is durable. Requests finish in order: a later one also covers all
     /// earlier ones.</summary>

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using RaftStore.Kv.Memory;
 
@@ -39,7 +40,7 @@ internal readonly record struct VersionStamp(long CreateRevision, long ModRevisi
 /// thread during one entry, for a reader while it holds the read lock.</summary>
 /// <remarks>
 /// <code>
-/// 0  u24  bytes of the key; 0 in a tombstone
+/// 0  u24  bytes of the key, 0 in a tombstone; the top bit is set if the value is compressed
 /// 3  u8   where the key begins
 /// 4  varints: mod revision, ordinal, cluster time, version, mod revision - create revision (0 in a tombstone), lease
 ///    the key and the value; in a tombstone, the i64 address of the version that it deletes
@@ -51,6 +52,7 @@ internal readonly struct KeyVersion
     /// <summary>The longest key that a record can have, in bytes.</summary>
     internal const int MaxKeyBytes = 64 << 10;
 
+    private const int CompressedFlag = 1 << 23;
     private const int StampAt = 4;
     private const int MaxHeaderBytes = StampAt + (6 * 10);
 
@@ -80,7 +82,7 @@ internal readonly struct KeyVersion
     internal ReadOnlySpan<byte> Value => AsSpan().Value;
 
     /// <summary>Bytes of its key and value.</summary>
-    internal int StoredBytes => AsSpan().KeyAndValue.Length;
+    internal int StoredBytes => AsSpan().Length;
 
     internal long CreateRevision => Stamp.CreateRevision;
 
@@ -101,7 +103,16 @@ internal readonly struct KeyVersion
     internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp)
     {
         KvInvariant.Check(key.Length is > 0 and <= MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
-        return Write(arena, key, value, stamp);
+        if (value.Length is < ValueCompression.MinValueBytes or > ValueCompression.MaxValueBytes)
+        {
+            return Write(arena, key, value, stamp);
+        }
+
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);
+        ReadOnlySpan<byte> compressed = ValueCompression.Compress(value, buffer);
+        KeyVersion version = compressed.IsEmpty ? Write(arena, key, value, stamp) : Write(arena, key, compressed, stamp, CompressedFlag);
+        ArrayPool<byte>.Shared.Return(buffer);
+        return version;
     }
 
     /// <summary>Writes the tombstone of a version.</summary>
@@ -124,16 +135,17 @@ internal readonly struct KeyVersion
     internal KvItemSpan AsSpan()
     {
         ReadOnlySpan<byte> record = _arena[Address];
-        ReadOnlySpan<byte> keyAndValue = IsTombstone ? Key : record[record[3]..];
-        return new KvItemSpan(keyAndValue, IsTombstone ? keyAndValue.Length : KeyBytesOf(record), Stamp);
+        ReadOnlySpan<byte> stored = IsTombstone ? Key : record[record[3]..];
+        bool isCompressed = (BinaryPrimitives.ReadInt32LittleEndian(record) & CompressedFlag) != 0;
+        return new KvItemSpan(stored, IsTombstone ? stored.Length : KeyBytesOf(record), Stamp, isCompressed);
     }
 
     /// <summary>A copy that stays valid.</summary>
     internal KvItem ToItem() => AsSpan().ToItem();
 
-    private static int KeyBytesOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadInt32LittleEndian(record) & 0xFFFFFF;
+    private static int KeyBytesOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadInt32LittleEndian(record) & (CompressedFlag - 1);
 
-    private static KeyVersion Write(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp)
+    private static KeyVersion Write(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp, int flags = 0)
     {
         Span<byte> header = stackalloc byte[MaxHeaderBytes];
         int length = StampAt;
@@ -149,7 +161,7 @@ internal readonly struct KeyVersion
             header[length++] = (byte)rest;
         }
 
-        BinaryPrimitives.WriteInt32LittleEndian(header, key.Length | (length << 24));
+        BinaryPrimitives.WriteInt32LittleEndian(header, key.Length | flags | (length << 24));
         long address = arena.Allocate(length + key.Length + value.Length);
         Span<byte> record = arena[address];
         header[..length].CopyTo(record);

@@ -99,7 +99,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
             return false;
         }
 
-        bytes += item.KeyAndValue.Length;
+        bytes += item.Length;
         _position = next;
         _lastKey = _lastKey.Length < key.Length ? new byte[2 * key.Length] : _lastKey;
         key.CopyTo(_lastKey);

@@ -79,7 +79,7 @@ public sealed class KvReader : IDisposable
     {
         using StoreLock.Scope scope = Enter(key, revision);
         KvItemSpan found = Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: false } version ? version.AsSpan() : default;
-        valueBytes = found.Value.Length;
+        valueBytes = found.ValueLength;
         item = found.Version == 0 ? default : (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
         return found.Version > 0;
     }
@@ -130,7 +130,7 @@ public sealed class KvReader : IDisposable
             for (int cost = 0; position < end && cost < VersionStore.ReadBatch; position++)
             {
                 KvItemSpan item = Store.EventAt(position).AsSpan();
-                cost += 1 + (item.KeyAndValue.Length >> 10);
+                cost += 1 + (item.Length >> 10);
                 if (!visitor(new KvChangeSpan(Store, item)))
                 {
                     return false;

@@ -106,7 +106,7 @@ public sealed class RangeCursor
                     return false;
                 }
 
-                bytes += SortedItemBytes + item.KeyAndValue.Length;
+                bytes += SortedItemBytes + item.Length;
                 batch.Add(item.ToItem());
                 return true;
             });
@@ -121,7 +121,7 @@ public sealed class RangeCursor
     internal long MeasureResult(long maxBytes)
     {
         long bytes = 0;
-        Visit((in KvItemSpan item) => (bytes += KvResult.ItemBytes + item.KeyAndValue.Length) <= maxBytes);
+        Visit((in KvItemSpan item) => (bytes += KvResult.ItemBytes + item.Length) <= maxBytes);
         Reset();
         return bytes;
     }
@@ -153,7 +153,7 @@ public sealed class RangeCursor
         return isTaken;
     }
 
-    private ReadOnlySpan<byte> ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != ItemOrder.Value ? item.Key : item.KeyAndValue;
+    private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != ItemOrder.Value ? item.WithoutValue() : item;
 
     /// <summary>The first items in the query's order, and one beyond its limit.</summary>
     private List<(byte[], int, VersionStamp)> Sort()
@@ -163,7 +163,7 @@ public sealed class RangeCursor
         {
             if (Matches(item) && items.Count < MaxSortedItems)
             {
-                items.Add((ToSort(item).ToArray(), item.Key.Length, item.Stamp));
+                items.Add((ToSort(item).KeyAndValue.ToArray(), item.Key.Length, item.Stamp));
                 return true;
             }
 

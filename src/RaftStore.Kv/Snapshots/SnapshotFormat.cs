@@ -160,7 +160,7 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], stamp.Version);
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], stamp.Lease);
         BinaryPrimitives.WriteInt64LittleEndian(target[32..], stamp.ClusterTimeMs);
-        BinaryPrimitives.WriteInt32LittleEndian(target[40..], version.Value.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(target[40..], version.ValueLength);
         BinaryPrimitives.WriteInt32LittleEndian(target[44..], stamp.Ordinal);
     }
 

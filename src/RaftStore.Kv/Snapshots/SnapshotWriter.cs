@@ -147,10 +147,11 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private void Copy(in KvItemSpan version)
     {
         _totals.Add(version, _replacedBytes);
-        _replacedBytes = version.Stamp.IsTombstone ? 0 : version.KeyAndValue.Length;
+        _replacedBytes = version.Stamp.IsTombstone ? 0 : version.Length;
         _versionsLeft--;
-        SnapshotFormat.WriteVersionHeader(_batch.GetSpan(SnapshotFormat.VersionHeaderBytes + version.Value.Length), version);
-        _batch.Advance(SnapshotFormat.VersionHeaderBytes);
-        _batch.Write(version.Value);
+        Span<byte> record = _batch.GetSpan(SnapshotFormat.VersionHeaderBytes + version.ValueLength);
+        SnapshotFormat.WriteVersionHeader(record, version);
+        version.CopyValueTo(record[SnapshotFormat.VersionHeaderBytes..]);
+        _batch.Advance(SnapshotFormat.VersionHeaderBytes + version.ValueLength);
     }
 }

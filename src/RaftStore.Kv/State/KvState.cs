@@ -357,7 +357,7 @@ internal sealed class KvState
         KvInvariant.Check(found is not null, "history holds an event, but not the version that it replaced");
         KvItemSpan replaced = found.Value.AsSpan();
         _totals.Remove(replaced);
-        _droppedBytes += replaced.KeyAndValue.Length + KvLimits.VersionOverheadBytes;
+        _droppedBytes += replaced.Length + KvLimits.VersionOverheadBytes;
         HasDroppedRevision &= _droppedBytes <= Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
         if (version.IsTombstone)
         {

@@ -38,7 +38,7 @@ internal record struct VersionTotals
     /// <param name="replacedBytes">Key and value of the live version that it replaces; 0 if there is none.</param>
     internal void Add(in KvItemSpan version, int replacedBytes)
     {
-        int bytes = version.KeyAndValue.Length;
+        int bytes = version.Length;
         HashSum = unchecked(HashSum + Hash(version));
         StoredBytes += bytes;
         if (replacedBytes > 0)
@@ -60,7 +60,7 @@ internal record struct VersionTotals
     internal void Remove(in KvItemSpan version)
     {
         HashSum = unchecked(HashSum - Hash(version));
-        StoredBytes -= version.KeyAndValue.Length;
+        StoredBytes -= version.Length;
         if (version.Stamp.IsTombstone)
         {
             (_tombstones, _tombstoneKeyBytes) = (_tombstones - 1, _tombstoneKeyBytes - version.Key.Length);
@@ -81,7 +81,7 @@ internal record struct VersionTotals
             (ulong)(content >> 64),
             (ulong)(content & ulong.MaxValue),
             (ulong)version.Key.Length + ((ulong)stamp.Ordinal << 32),
-            (ulong)version.Value.Length,
+            (ulong)version.ValueLength,
             (ulong)stamp.CreateRevision,
             (ulong)stamp.ModRevision,
             (ulong)stamp.Version,

@@ -40,7 +40,7 @@ internal sealed class ChosenBranch(TransactionPlan plan)
             ItemVisitor check = (in KvItemSpan item) =>
             {
                 (isEmpty, holds) = (false, compare.Holds(item));
-                SeenBytes = holds ? 0 : KvResult.ItemBytes + item.KeyAndValue.Length;
+                SeenBytes = holds ? 0 : KvResult.ItemBytes + item.Length;
                 Seen = !holds && (maxSeenBytes.Value -= SeenBytes) >= 0 ? item.ToItem() : null;
                 return holds;
             };
@@ -56,9 +56,9 @@ internal sealed class ChosenBranch(TransactionPlan plan)
 
         Operations = Array.ConvertAll(FailedCompare < 0 ? plan.Success : plan.Failure,
             operation => (operation.Command, operation.Nested is { } nested ? new ChosenBranch(nested) : null));
-        foreach (ChosenBranch nested in Operations.Select(operation => operation.Nested).OfType<ChosenBranch>())
+        foreach ((_, ChosenBranch? nested) in Array.FindAll(Operations, operation => operation.Nested is not null))
         {
-            foreach (object? pause in nested.Choose(store, asOf, maxSeenBytes))
+            foreach (object? pause in nested!.Choose(store, asOf, maxSeenBytes))
             {
                 yield return pause;
             }

@@ -91,8 +91,9 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     private static IEnumerator CarryOut(ChosenBranch branch, AppliedEntry entry)
     {
         List<KvResult> parts = new(branch.Operations.Length);
-        foreach ((int i, (ReadOnlyMemory<byte> command, ChosenBranch? nested)) in branch.Operations.Index())
+        for (int i = 0; i < branch.Operations.Length; i++)
         {
+            (ReadOnlyMemory<byte> command, ChosenBranch? nested) = branch.Operations[i];
             entry.LikelyLeaf = branch.LikelyLeaves?[i];
             if (nested is not null)
             {

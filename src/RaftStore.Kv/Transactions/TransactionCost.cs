@@ -130,8 +130,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             branch.Prefetch(store);
         }
 
-        foreach ((int i, (ReadOnlyMemory<byte> command, ChosenBranch? nested)) in branch.Operations.Index())
+        for (int i = 0; i < branch.Operations.Length; i++)
         {
+            (ReadOnlyMemory<byte> command, ChosenBranch? nested) = branch.Operations[i];
             _resultBytes += ++_operations > KvTransaction.MaxPlainTotal ? KvResult.HeaderBytes : 0;
             KvStatus status = nested is not null ? Add(nested) : Add(command.Span, branch.LikelyLeaves?[i]);
             if (status != KvStatus.Done)

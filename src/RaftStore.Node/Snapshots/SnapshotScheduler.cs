@@ -22,6 +22,16 @@ internal sealed class SnapshotScheduler : PumpPart
     /// <summary>How often the pump checks whether the next snapshot would still fit on the disk.</summary>
     private const long LookMs = 50;
 
+    /// <summary>In a burst of writes, such as an import, the log may take this many times longer to replay. A snapshot would slow the burst down, and be
+    /// out of date at once.</summary>
+    private const int BurstFactor = 4;
+
+    /// <summary>Writes are a burst if they would make a snapshot due within this time, in milliseconds.</summary>
+    private const long BurstWindowMs = 20_000;
+
+    /// <summary>A burst ends after this much time without such a rate, in milliseconds.</summary>
+    private const long BurstPauseMs = 1_000;
+
     private readonly PumpContext _context;
     private readonly Applier _applier;
     private readonly LogState _log;
@@ -31,6 +41,8 @@ internal sealed class SnapshotScheduler : PumpPart
     private SaveOrder? _saving;
     private long _triedBytes = long.MaxValue;
     private long _savedSteps;
+    private long _lookedSteps;
+    private long _burstEndMs = long.MinValue;
     private long _nextLookMs;
     private (long Bytes, long UntilMs) _awaited;
     private long _latestBytes;
@@ -66,7 +78,8 @@ internal sealed class SnapshotScheduler : PumpPart
             || _log.LengthBytes > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes) || IsSlowToReplay)
         && _saving is null && _applier.Last.Index > LatestIndex && (_context.NowMs >= _notBeforeMs || HasShrunk);
 
-    private bool IsSlowToReplay => _applier.Store is { } store && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2);
+    private bool IsSlowToReplay => _applier.Store is { } store
+        && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2) * (_context.NowMs < _burstEndMs ? BurstFactor : 1);
 
     /// <summary>True if the newest snapshot is more than twice as long as a new one would be. The new one also fits on smaller disks.</summary>
     private bool IsMuchSmallerNow => _applier.Store is { } store && store.SnapshotBytes < _latestBytes / 2 && _applier.Last.Index > LatestIndex && KnowsMembers
@@ -99,6 +112,8 @@ internal sealed class SnapshotScheduler : PumpPart
         if (_context.NowMs >= _nextLookMs && _applier.Store is { } store)
         {
             _nextLookMs = _context.NowMs + LookMs;
+            bool isBurst = (store.Steps - _lookedSteps) * (BurstWindowMs / LookMs) > _context.Options.SnapshotSteps;
+            (_lookedSteps, _burstEndMs) = (store.Steps, isBurst ? _context.NowMs + BurstPauseMs : _burstEndMs);
 
             // What is accepted but not yet applied will be part of the state.
             long stateBytes = store.SnapshotBytes + _context.Core.UnappliedBytes;

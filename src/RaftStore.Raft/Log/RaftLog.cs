@@ -9,6 +9,9 @@ namespace RaftStore.Raft;
 /// </remarks>
 internal sealed class RaftLog
 {
+    /// <summary>Entries that all followers have are kept too, for a change of leader, in one of this many parts of the window.</summary>
+    private const int ReplicatedDivisor = 32;
+
     private readonly long _catchUpBytes;
 
     // A ring buffer: batch i of Count is at (_head + i) mod length.
@@ -175,10 +178,13 @@ internal sealed class RaftLog
 
     /// <summary>Evicts the oldest applied batches beyond the catch-up window, if the log on disk has them: from there followers get them later.</summary>
     /// <param name="durableIndex">The last entry that the log on disk has.</param>
-    public void Evict(long durableIndex)
+    /// <param name="replicatedIndex">The last entry that no follower needs any more. Up to there, only a small part of the window is used: memory that
+    /// is kept for long survives the young collections, and costs several times its size.</param>
+    public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);
-        while (_appliedBytes > _catchUpBytes && Base.Index < last && this[0].LastIndex <= last)
+        while (Base.Index < last && this[0].LastIndex <= last
+            && _appliedBytes > (this[0].LastIndex <= replicatedIndex ? _catchUpBytes / ReplicatedDivisor : _catchUpBytes))
         {
             EvictOldest();
         }

@@ -30,6 +30,21 @@ internal sealed class Leader : Role
         _noOpIndex = state.Log.Last.Index + 1;
     }
 
+    /// <summary>The last entry that every follower has.</summary>
+    public long ReplicatedIndex
+    {
+        get
+        {
+            long index = State.Log.Last.Index;
+            foreach (Progress follower in _replicator.Followers)
+            {
+                index = Math.Min(index, follower.MatchIndex);
+            }
+
+            return index;
+        }
+    }
+
     public override RaftRole Kind => RaftRole.Leader;
 
     public override NodeId LeaderId => State.Id;

@@ -90,7 +90,7 @@ internal sealed class DeferredItems : List<KeyValue>
 
     /// <summary>The length of a <see cref="KeyValue"/>. Fields with their default value are left out.</summary>
     private static int LengthOf(in KvItemSpan item) => FieldLength(item.Key.Length) + item.Key.Length + FieldLength(item.CreateRevision)
-        + FieldLength(item.ModRevision) + FieldLength(item.Version) + FieldLength(item.Value.Length) + item.Value.Length + FieldLength(item.Lease);
+        + FieldLength(item.ModRevision) + FieldLength(item.Version) + FieldLength(item.ValueLength) + item.ValueLength + FieldLength(item.Lease);
 
     private static int FieldLength(long number) => number == 0 ? 0 : 1 + LengthOf(number);
 
@@ -99,21 +99,17 @@ internal sealed class DeferredItems : List<KeyValue>
         int length = LengthOf(item);
         int total = FieldLength(length) + length;
         Span<byte> rest = WriteField(target.GetSpan(total), field, length, isLength: true);
-        rest = WriteBytes(rest, 1, item.Key);
+        rest = WriteField(rest, 1, item.Key.Length, isLength: true);
+        item.Key.CopyTo(rest);
+        rest = rest[item.Key.Length..];
         rest = WriteField(rest, 2, item.CreateRevision, isLength: false);
         rest = WriteField(rest, 3, item.ModRevision, isLength: false);
         rest = WriteField(rest, 4, item.Version, isLength: false);
-        rest = WriteBytes(rest, 5, item.Value);
-        _ = item.Lease == 0 ? rest : WriteField(rest, 6, item.Lease, isLength: false);
+        rest = item.ValueLength == 0 ? rest : WriteField(rest, 5, item.ValueLength, isLength: true);
+        item.CopyValueTo(rest);
+        _ = item.Lease == 0 ? rest : WriteField(rest[item.ValueLength..], 6, item.Lease, isLength: false);
         target.Advance(total);
         return total;
-    }
-
-    private static Span<byte> WriteBytes(Span<byte> target, int field, ReadOnlySpan<byte> bytes)
-    {
-        target = bytes.IsEmpty ? target : WriteField(target, field, bytes.Length, isLength: true);
-        bytes.CopyTo(target);
-        return target[bytes.Length..];
     }
 
     private bool Measure(in KvItemSpan item)

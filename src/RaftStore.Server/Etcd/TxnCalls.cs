@@ -115,6 +115,10 @@ internal sealed class TxnCalls(NodeHost host, StoreService store)
                     => new ResponseOp { ResponseRange = await KvCalls.ReadAsync(call, reader!.Read(query), store) with { Header = header } },
                 { RequestRange: not null }
                     => new ResponseOp { ResponseRange = new() { Header = header, Kvs = ItemsOf(part), Count = part.Deleted, More = part.Version != 0 } },
+
+                // Plain puts share a response, which the serializer then measures only once.
+                { RequestPut: not null } when part.Previous is null && responses is [.., { ResponsePut: { PrevKv: null } put } same] && put.Header == header
+                    => same,
                 { RequestPut: not null } => new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() } },
                 { RequestTxn: { } nested }
                     => new ResponseOp { ResponseTxn = await ToResponseAsync(call, nested, part, reader) with { Header = new ResponseHeader() } },

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 
@@ -15,9 +16,28 @@ internal static class TxnRules
     public static int Check(TxnRequest request)
     {
         int total = CheckParts(request, KvTransaction.OperationsMax);
-        CheckConflicts(request.Success);
-        CheckConflicts(request.Failure);
+        foreach (List<RequestOp>? branch in (ReadOnlySpan<List<RequestOp>?>)[request.Success, request.Failure])
+        {
+            if (MayConflict(branch ?? []))
+            {
+                CheckConflicts(branch);
+            }
+        }
+
         return total;
+    }
+
+    /// <summary>False for most branches: those with one plain operation, or with only reads and puts of different keys.</summary>
+    private static bool MayConflict(List<RequestOp> branch)
+    {
+        if (branch is [] or [{ RequestTxn: null }])
+        {
+            return false;
+        }
+
+        HashSet<ulong> hashes = new(branch.Count);
+        return !branch.TrueForAll(operation => operation.RequestPut is { } put
+            ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
     }
 
     /// <param name="maxParts">The longest list that it may have. A nested transaction gets what the longest list around it leaves.</param>

@@ -37,12 +37,12 @@ internal static class ResponseMemory
         byte[] lastKey = [];
         bool isWhole = cursor.Visit((in KvItemSpan item) =>
         {
-            if ((bytes += item.KeyAndValue.Length) > maxBytes && items > 0)
+            if ((bytes += item.Length) > maxBytes && items > 0)
             {
                 return false;
             }
 
-            (items, longest, lastKeyBytes) = (items + 1, Math.Max(longest, item.KeyAndValue.Length), item.Key.Length);
+            (items, longest, lastKeyBytes) = (items + 1, Math.Max(longest, item.Length), item.Key.Length);
             lastKey = lastKey.Length < lastKeyBytes ? new byte[2 * lastKeyBytes] : lastKey;
             item.Key.CopyTo(lastKey);
             return true;

@@ -10,9 +10,12 @@ internal sealed class SegmentPool
     /// MiB/s).</summary>
     private const int SliceBytes = 1 << 20;
 
+    /// <summary>Linux caches a file in folios as large as the writes that created them. On ext4 every later write and sync walks its whole folio.</summary>
+    private const int ZeroWriteBytes = 32 << 10;
+
     private const string BuildName = "spare" + DurableFiles.TemporarySuffix;
 
-    private static readonly byte[] Zeros = new byte[SliceBytes];
+    private static readonly byte[] Zeros = new byte[ZeroWriteBytes];
 
     private readonly IFileSystem _files;
     private readonly string _directory;
@@ -97,9 +100,11 @@ internal sealed class SegmentPool
         try
         {
             _building ??= DurableFiles.CreateAnew(_files, BuildPath);
-            int count = (int)Math.Min(SliceBytes, _options.SegmentBytes - BuiltBytes);
-            _building.Write(BuiltBytes, Zeros.AsSpan(0, count));
-            BuiltBytes += count;
+            for (long end = Math.Min(BuiltBytes + SliceBytes, _options.SegmentBytes); BuiltBytes < end; BuiltBytes += Zeros.Length)
+            {
+                _building.Write(BuiltBytes, Zeros);
+            }
+
             if (syncsEachSlice || BuiltBytes == _options.SegmentBytes)
             {
                 _building.DataSync();

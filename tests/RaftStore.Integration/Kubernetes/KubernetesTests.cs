@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net;
+using System.Security.Cryptography;
 using RaftStore.Cluster.Tests.Harness;
 using Xunit.Abstractions;
 
@@ -82,9 +83,21 @@ public sealed class KubernetesTests(ITestOutputHelper output)
 
     // It prints the costs and does not judge them. Set RAFTSTORE to measure the native build.
     [NeedsFact("kubeadm", "kube-apiserver", "etcd")]
-    public async Task Objects_FiftyThousand_AreListedInPagesOnBothStores()
+    public Task Objects_FiftyThousand_AreListedInPagesOnBothStores() => CompareCostsAsync(Settings);
+
+    // The worst case for memory: like keys and certificates, these cannot be compressed.
+    [NeedsFact("kubeadm", "kube-apiserver", "etcd")]
+    public Task Objects_FiftyThousandWithRandomText_AreListedInPagesOnBothStores() => CompareCostsAsync(() => RandomNumberGenerator.GetHexString(1000));
+
+    /// <summary>1 kB of settings, each with a random value.</summary>
+    private static string Settings() => string.Concat(
+        from service in (string[])["orders", "billing", "search", "mail", "users"]
+        from setting in (string[])["endpoint", "timeout-ms", "max-connections", "tls.server-name", "retry.backoff-ms", "log-level"]
+        select $"{service}.{setting}: {RandomNumberGenerator.GetHexString(12)}\n")[..1000];
+
+    private async Task CompareCostsAsync(Func<string> text)
     {
-        double[] theirs = await FillAndListAsync(isEtcd: true), ours = await FillAndListAsync(isEtcd: false);
+        double[] theirs = await FillAndListAsync(isEtcd: true, text), ours = await FillAndListAsync(isEtcd: false, text);
 
         output.WriteLine("| | etcd | RaftStore | ratio |");
         foreach ((int i, string name) in new[] { "create, s", "list from the cache, s", "list from the store, s", "CPU, s", "peak memory, MiB" }.Index())
@@ -93,7 +106,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         }
     }
 
-    private static async Task<double[]> FillAndListAsync(bool isEtcd)
+    private static async Task<double[]> FillAndListAsync(bool isEtcd, Func<string> text)
     {
         const int Count = 50_000;
         using ControlPlane plane = await ControlPlane.CreateAsync();
@@ -103,7 +116,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         await plane.HoldsAsync("the namespace exists", async () => (await plane.ListAsync("/api/v1/namespaces")).Contains("default"));
 
         double create = await TimeAsync(() => Parallel.ForAsync(0, Count, new ParallelOptions { MaxDegreeOfParallelism = 32 },
-            async (i, _) => await plane.CreateAsync(ConfigMaps, ConfigMap($"c{i}"))));
+            async (i, _) => await plane.CreateAsync(ConfigMaps, ConfigMap($"c{i}", text()))));
         double cached = await TimeAsync(ListAllAsync);
         plane.KillApiServer();
         await plane.StartApiServerAsync(store, "--watch-cache=false");
@@ -122,7 +135,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         }
     }
 
-    private static object ConfigMap(string name, int bytes = 1000) => new { metadata = new { name }, data = new { text = new string('x', bytes) } };
+    private static object ConfigMap(string name, string? text = null) => new { metadata = new { name }, data = new { text = text ?? Settings() } };
 
     private static async Task DeployAsync(ControlPlane plane, string name)
     {
@@ -146,7 +159,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     private static async Task StoreLargeObjectsAsync(ControlPlane plane)
     {
         const string Widgets = "/apis/store.test/v1/widgets";
-        await plane.CreateAsync(ConfigMaps, ConfigMap("large", (1 << 20) - 4));
+        await plane.CreateAsync(ConfigMaps, ConfigMap("large", new string('x', (1 << 20) - 4)));
         var properties = new { text = new { type = "string" } };
         var schema = new { openAPIV3Schema = new { type = "object", description = new string('d', 1_200_000), properties } };
         await plane.CreateAsync("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", new

@@ -107,6 +107,21 @@ public sealed class RaftLogTests
     }
 
     [Fact]
+    public void Evict_EntriesThatAllFollowersHave_AreDroppedBeforeTheWindowIsFull()
+    {
+        var log = new RaftLog(EntryId.Zero, 0, catchUpBytes: 10 * Driver.Batch(1, 1).LengthBytes);
+        foreach (EntryBatch next in Driver.Batches(1, 1, 1, 1, 1, 1))
+        {
+            log.Append(next);
+        }
+
+        log.ApplyTo(5);
+        log.Evict(durableIndex: 5, replicatedIndex: 3);
+
+        Assert.Equal(new EntryId(3, 1), log.Base);
+    }
+
+    [Fact]
     public void Evict_CatchUpWindowFull_DropsOldestAppliedAndDurableBatches()
     {
         EntryBatch batch = Driver.Batch(1, 1);

@@ -1,0 +1,36 @@
+using System.Buffers.Binary;
+using K4os.Compression.LZ4;
+
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Compresses values in memory, each on its own: an i32 with the value's length, and an LZ4 block. The log, snapshots, hashes and the quota see
+/// only the original, so nodes need not compress alike.</summary>
+internal static class ValueCompression
+{
+    /// <summary>Shorter values seldom repeat anything.</summary>
+    internal const int MinValueBytes = 384;
+
+    /// <summary>Longer values would hold the write lock for too long, and their copies would go to the large object heap.</summary>
+    internal const int MaxValueBytes = 64 << 10;
+
+    /// <summary>The compressed form of a value; empty unless that saves an eighth.</summary>
+    /// <param name="value">The value.</param>
+    /// <param name="buffer">At least as long as the value. The result lies in it.</param>
+    internal static ReadOnlySpan<byte> Compress(ReadOnlySpan<byte> value, Span<byte> buffer)
+    {
+        BinaryPrimitives.WriteInt32LittleEndian(buffer, value.Length);
+        int length = LZ4Codec.Encode(value, buffer[sizeof(int)..(value.Length / 8 * 7)]);
+        return length > 0 ? buffer[..(sizeof(int) + length)] : [];
+    }
+
+    /// <summary>The length of the original, in bytes.</summary>
+    internal static int LengthOf(ReadOnlySpan<byte> compressed) => BinaryPrimitives.ReadInt32LittleEndian(compressed);
+
+    /// <summary>Writes the original to the start of a buffer.</summary>
+    /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
+    internal static void Decompress(ReadOnlySpan<byte> compressed, Span<byte> target)
+    {
+        int length = LengthOf(compressed);
+        KvInvariant.Check(LZ4Codec.Decode(compressed[sizeof(int)..], target[..length]) == length, "a compressed value in memory is damaged");
+    }
+}
