@@ -15,6 +15,8 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     private const int TimeoutsMax = 3;
 
     private readonly CancellationTokenSource _stopping = new();
+    private readonly Lock _gate = new();
+    private Task _leaderLost = Task.CompletedTask;
 
     /// <summary>Cancelled when the node shuts down.</summary>
     public CancellationToken Stopping => _stopping.Token;
@@ -48,7 +50,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
         CheckLeader(context);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, _stopping.Token);
         Task answering = answer(call with { Cancelled = end.Token });
-        Task lost = WantsLeader(context) ? LoseLeaderAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
+        Task lost = WantsLeader(context) ? WhenLeaderIsLostAsync().WaitAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
         Task first = await Task.WhenAny(answering, lost);
         await end.CancelAsync();
         if (first == answering && !_stopping.IsCancellationRequested)
@@ -84,7 +86,16 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
         }
     }
 
-    private async Task LoseLeaderAsync(CancellationToken end)
+    /// <summary>All streams share one timer: Kubernetes alone opens about a hundred.</summary>
+    private Task WhenLeaderIsLostAsync()
+    {
+        lock (_gate)
+        {
+            return _leaderLost = _leaderLost.IsCompleted ? WatchLeaderAsync(_stopping.Token) : _leaderLost;
+        }
+    }
+
+    private async Task WatchLeaderAsync(CancellationToken end)
     {
         int intervalMs = settings.LowerElectionTimeoutMs / 2;
         for (int without = 0; without < 2 * TimeoutsMax && !end.IsCancellationRequested;)

@@ -75,6 +75,12 @@ internal sealed class MemoryMonitor : IDisposable
     /// <summary>The collector knows nothing of the store, and would let garbage fill the machine.</summary>
     private void CollectIfDue(long storeBytes)
     {
+        // Asking the system is slow, and needless while most of the budget is free.
+        if (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16)
+        {
+            return;
+        }
+
         long residentBytes = Environment.WorkingSet;
         _collectedBytes = Math.Min(_collectedBytes, residentBytes - storeBytes);
         bool hasGrown = residentBytes > _budget.TotalBytes / 4 * 3 && residentBytes - storeBytes > _collectedBytes + (_budget.TotalBytes / 32);

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using RaftStore.Kv;
 using RaftStore.Raft;
@@ -30,7 +31,8 @@ internal static class Corruption
         using KvReader reader = node.Replica.OpenReader()!;
         reader.Read(new RangeQuery(KeyRange.From(default)) { Limit = 1 }).Visit((in KvItemSpan item) =>
         {
-            MemoryMarshal.GetReference(item.Value[^1..]) ^= 0x20;
+            // The last byte is part of the value also if that is compressed.
+            MemoryMarshal.GetReference(StoredBytes(ref Unsafe.AsRef(in item))[^1..]) ^= 0x20;
             return true;
         });
     }
@@ -94,4 +96,7 @@ internal static class Corruption
 
     /// <summary>Whether its next start would find the mark.</summary>
     public static bool IsMarked(TestNode node) => node.Disk.FileExists("data/quarantine.json");
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_stored")]
+    private static extern ref ReadOnlySpan<byte> StoredBytes(ref KvItemSpan item);
 }
