@@ -1,6 +1,7 @@
 using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Benchmarks;
 

@@ -1,7 +1,9 @@
 using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Benchmarks;
 

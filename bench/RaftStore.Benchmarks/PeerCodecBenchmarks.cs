@@ -3,6 +3,8 @@ using RaftStore.Benchmarks.Support;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Roles;
 
 namespace RaftStore.Benchmarks;
 

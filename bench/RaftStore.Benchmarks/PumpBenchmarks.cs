@@ -1,8 +1,8 @@
 using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Benchmarks;
 

@@ -2,6 +2,7 @@ using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 
 namespace RaftStore.Benchmarks;
 

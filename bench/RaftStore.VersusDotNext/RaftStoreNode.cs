@@ -2,12 +2,18 @@ using System.Buffers.Binary;
 using System.Diagnostics;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Node;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.VersusDotNext;
 
@@ -21,7 +27,7 @@ internal sealed class RaftStoreNode : IContender
     private readonly Replica _replica;
     private readonly NodeRuntime _runtime;
     private readonly PeerTransport _transport;
-    private readonly PeerReception _reception;
+    private readonly PeerAcceptor _reception;
     private readonly PeerListener _listener;
 
     public RaftStoreNode(IReadOnlyList<int> ports, int place, string path)
@@ -30,7 +36,7 @@ internal sealed class RaftStoreNode : IContender
         _directory = DataDirectory.Open(files, path);
         Configuration founders = new(ports.Select((port, i) => new Member(new NodeId((uint)i + 1), $"n{i + 1}", $"127.0.0.1:{port}", "")));
         Member member = founders.Find(new NodeId((uint)place + 1))!;
-        NodeIdentity identity = new(new ClusterId(42), member.Id, member.Name, FormationState.Formed, founders);
+        NodeIdentity identity = new(new ClusterId(42), member.Id, member.Name, BootstrapPhase.Formed, founders);
         if (_directory.Identity is null)
         {
             _directory.WriteIdentity(identity);
@@ -45,8 +51,8 @@ internal sealed class RaftStoreNode : IContender
         NodeOptions options = new() { Cluster = identity.Cluster, Raft = new RaftOptions { Id = member.Id, Seed = (ulong)Random.Shared.NextInt64() } };
         _replica = new Replica(options, recovered.Start, _transport);
         _runtime = new NodeRuntime(_replica, recovered.Start.Log, Fail);
-        NodeSighting sighting = new() { Name = member.Name, Stage = NodeStage.Formed, Life = 1, PeerAddress = member.PeerAddress };
-        _reception = new PeerReception(self, (_, _) => sighting, limits, sockets, NullLogger.Instance);
+        PeerInfo sighting = new() { Name = member.Name, Stage = NodeStage.Formed, Life = 1, PeerAddress = member.PeerAddress };
+        _reception = new PeerAcceptor(self, (_, _) => sighting, limits, sockets, NullLogger.Instance);
         _listener = new PeerListener(member.PeerAddress, _reception, limits, sockets, NullLogger.Instance, Fail);
     }
 

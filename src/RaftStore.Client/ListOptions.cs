@@ -3,11 +3,11 @@ namespace RaftStore.Client;
 /// <summary>What to list, and in which order.</summary>
 public sealed class ListOptions
 {
-    /// <summary>Items per page, at most; 1 to <see cref="PageSizeMax"/>.</summary>
-    public int PageSize { get; init; } = PageSizeMax;
+    /// <summary>Items per page, at most; 1 to <see cref="MaxPageSize"/>.</summary>
+    public int PageSize { get; init; } = MaxPageSize;
 
     /// <summary>The largest page that a server returns.</summary>
-    public const int PageSizeMax = 1000;
+    public const int MaxPageSize = 1000;
 
     /// <summary>The most items of a whole listing, at least 1; null for all. <see cref="RaftStoreClient.ListPageAsync"/> ignores it.</summary>
     public long? Limit { get; init; }

@@ -178,7 +178,7 @@ public sealed class RaftStoreClient : IDisposable
     {
         options ??= new ListOptions();
         ArgumentOutOfRangeException.ThrowIfLessThan(options.PageSize, 1, nameof(options));
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.PageSize, ListOptions.PageSizeMax, nameof(options));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.PageSize, ListOptions.MaxPageSize, nameof(options));
         RequestTarget target = RequestTarget.Of(range)
             .AddFlag("keys_only", options.KeysOnly)
             .AddFlag("reverse", options.Reverse)
@@ -371,7 +371,7 @@ public sealed class RaftStoreClient : IDisposable
         answer.Number(header) ?? throw answer.Malformed($"without the header {header}");
 
     private IAsyncEnumerable<WatchUpdate> WatchAsync(RequestTarget target, WatchOptions? options, CancellationToken cancellationToken) =>
-        _runner.WatchAsync(target.Add("progress", WatchRun.ProgressInterval).ToString(), options?.FromRevision, cancellationToken);
+        _runner.WatchAsync(target.Add("progress", Watcher.ProgressInterval).ToString(), options?.FromRevision, cancellationToken);
 
     private async Task<long> PostRevisionAsync(string target, string field, long revision, CancellationToken cancellationToken)
     {

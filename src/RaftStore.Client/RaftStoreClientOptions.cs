@@ -41,7 +41,7 @@ public sealed class RaftStoreClientOptions
     /// How long to wait for one node's answer to a read before asking the next node too; the first answer wins. Writes never do
     /// this: they might be applied twice.
     /// </summary>
-    public TimeSpan ReadPatience { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan HedgingDelay { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>How long connecting to one node may take before the next node is tried.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(1);
@@ -61,7 +61,7 @@ public sealed class RaftStoreClientOptions
     /// The largest accepted answer, in bytes. The default has room for the largest possible value (16 MiB) and for the largest page of a
     /// listing (4 MiB before base64).
     /// </summary>
-    public int AnswerBytesMax { get; init; } = 32 * 1024 * 1024;
+    public int MaxAnswerBytes { get; init; } = 32 * 1024 * 1024;
 
     internal void Validate()
     {
@@ -81,10 +81,10 @@ public sealed class RaftStoreClientOptions
         }
 
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(Timeout, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ReadPatience, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(HedgingDelay, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ConnectTimeout, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfLessThan(RetryDelay, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfLessThan(UnreachableRounds, 1);
-        ArgumentOutOfRangeException.ThrowIfLessThan(AnswerBytesMax, 1);
+        ArgumentOutOfRangeException.ThrowIfLessThan(MaxAnswerBytes, 1);
     }
 }

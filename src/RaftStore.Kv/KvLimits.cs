@@ -1,3 +1,5 @@
+using RaftStore.Kv.Commands;
+
 namespace RaftStore.Kv;
 
 /// <summary>The cluster's settings: everything that affects how an entry is applied but is not in the entry. They are part of the replicated state: every
@@ -31,13 +33,13 @@ public sealed record KvLimits
     public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : Default.QuotaBytes;
 
     /// <summary>The longest key that a put may have, in bytes.</summary>
-    public int KeyBytesMax { get; init; } = KvCommand.KeyBytesMaxBeforeV4;
+    public int MaxKeyBytes { get; init; } = KvCommand.MaxKeyBytesBeforeV4;
 
     /// <summary>The largest value that a put may have, in bytes.</summary>
-    public int ValueBytesMax { get; init; } = 1 << 20;
+    public int MaxValueBytes { get; init; } = 1 << 20;
 
     /// <summary>Maximum number of keys that one range delete or transaction may touch, or <see cref="None"/>.</summary>
-    public long RangeKeysMax { get; init; } = KvCommand.RangeKeysMax;
+    public long MaxRangeKeys { get; init; } = KvCommand.MaxRangeKeys;
 
     /// <summary>How long a revision stays readable after the next one has replaced it, in milliseconds of cluster time, or <see cref="None"/>.</summary>
     public long HistoryAgeMs { get; init; } = 10 * 60 * 1000;
@@ -47,27 +49,27 @@ public sealed record KvLimits
 
     /// <summary>Maximum bytes for versions that are no longer live. Above this, the oldest history is dropped. It is <see cref="HistoryPercent"/> of the
     /// quota, rounded down.</summary>
-    public long HistoryBytesMax => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
+    public long MaxHistoryBytes => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 
     /// <summary>How many of the newest revisions are kept regardless of their age; before rules version 3, also regardless of their size.</summary>
-    public long HistoryRevisionsMin { get; init; } = 1000;
+    public long MinHistoryRevisions { get; init; } = 1000;
 
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>
     public bool IsReadOnly { get; init; }
 
     /// <summary>How many leases one user or token may have, and all clients without a name together; 0 for any number.</summary>
-    public int ClientLeasesMax { get; init; }
+    public int MaxClientLeases { get; init; }
 
     /// <summary>True if these are valid limits for a store.</summary>
     internal bool AreSane =>
         QuotaBytes >= 0
-        && KeyBytesMax is > 0 and <= KvCommand.KeyBytesMax
-        && ValueBytesMax is >= 0 and <= KvCommand.ValueBytesMax
-        && RangeKeysMax is (> 0 and <= KvCommand.RangeKeysMax) or None
+        && MaxKeyBytes is > 0 and <= KvCommand.MaxKeyBytes
+        && MaxValueBytes is >= 0 and <= KvCommand.MaxValueBytes
+        && MaxRangeKeys is (> 0 and <= KvCommand.MaxRangeKeys) or None
         && HistoryAgeMs >= 0
         && HistoryPercent is >= 0 and <= 100
-        && HistoryRevisionsMin >= 0
-        && ClientLeasesMax >= 0;
+        && MinHistoryRevisions >= 0
+        && MaxClientLeases >= 0;
 
     /// <summary>The limits after the upgrade to a version from the one before. Those that the operator has not changed get its defaults.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
@@ -76,14 +78,14 @@ public sealed record KvLimits
         {
             QuotaBytes = QuotaBytes == Default.QuotaBytes ? None : QuotaBytes,
             HistoryAgeMs = HistoryAgeMs == Default.HistoryAgeMs ? None : HistoryAgeMs,
-            RangeKeysMax = RangeKeysMax == Default.RangeKeysMax ? None : RangeKeysMax,
+            MaxRangeKeys = MaxRangeKeys == Default.MaxRangeKeys ? None : MaxRangeKeys,
         },
         RulesVersion.V4 => this with
         {
-            KeyBytesMax = KeyBytesMax == Default.KeyBytesMax ? KvCommand.KeyBytesMax : KeyBytesMax,
+            MaxKeyBytes = MaxKeyBytes == Default.MaxKeyBytes ? KvCommand.MaxKeyBytes : MaxKeyBytes,
 
             // etcd's limit for a whole request.
-            ValueBytesMax = ValueBytesMax == Default.ValueBytesMax ? 1536 << 10 : ValueBytesMax,
+            MaxValueBytes = MaxValueBytes == Default.MaxValueBytes ? 1536 << 10 : MaxValueBytes,
         },
         _ => this,
     };

@@ -1,3 +1,5 @@
+using RaftStore.Kv.Commands;
+
 namespace RaftStore.Kv;
 
 /// <summary>The unit of a setting.</summary>
@@ -40,20 +42,20 @@ public sealed class KvSetting
     [
         new(1, "quotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.QuotaBytes,
             (limits, value) => limits with { QuotaBytes = value }) { AllowsNone = true },
-        new(2, "keyBytesMax", KvSettingUnit.Bytes, 1, KvCommand.KeyBytesMax, limits => limits.KeyBytesMax,
-            (limits, value) => limits with { KeyBytesMax = (int)value }),
-        new(3, "valueBytesMax", KvSettingUnit.Bytes, 1, KvCommand.ValueBytesMax, limits => limits.ValueBytesMax,
-            (limits, value) => limits with { ValueBytesMax = (int)value }),
-        new(4, "rangeKeysMax", KvSettingUnit.Count, 1, KvCommand.RangeKeysMax, limits => limits.RangeKeysMax,
-            (limits, value) => limits with { RangeKeysMax = value }) { AllowsNone = true },
+        new(2, "keyBytesMax", KvSettingUnit.Bytes, 1, KvCommand.MaxKeyBytes, limits => limits.MaxKeyBytes,
+            (limits, value) => limits with { MaxKeyBytes = (int)value }),
+        new(3, "valueBytesMax", KvSettingUnit.Bytes, 1, KvCommand.MaxValueBytes, limits => limits.MaxValueBytes,
+            (limits, value) => limits with { MaxValueBytes = (int)value }),
+        new(4, "rangeKeysMax", KvSettingUnit.Count, 1, KvCommand.MaxRangeKeys, limits => limits.MaxRangeKeys,
+            (limits, value) => limits with { MaxRangeKeys = value }) { AllowsNone = true },
         new(5, "historyAge", KvSettingUnit.Milliseconds, 0, 365L * 24 * 3_600_000, limits => limits.HistoryAgeMs,
             (limits, value) => limits with { HistoryAgeMs = value }) { AllowsNone = true },
         new(6, "historyPercent", KvSettingUnit.Percent, 0, 90, limits => limits.HistoryPercent, (limits, value) => limits with { HistoryPercent = (int)value }),
-        new(7, "historyRevisionsMin", KvSettingUnit.Count, 0, 1_000_000, limits => limits.HistoryRevisionsMin,
-            (limits, value) => limits with { HistoryRevisionsMin = value }),
+        new(7, "historyRevisionsMin", KvSettingUnit.Count, 0, 1_000_000, limits => limits.MinHistoryRevisions,
+            (limits, value) => limits with { MinHistoryRevisions = value }),
         new(8, "readOnly", KvSettingUnit.Count, 0, 1, limits => limits.IsReadOnly ? 1 : 0, (limits, value) => limits with { IsReadOnly = value != 0 }),
-        new(9, "clientLeasesMax", KvSettingUnit.Count, 0, 10_000_000, limits => limits.ClientLeasesMax,
-            (limits, value) => limits with { ClientLeasesMax = (int)value }),
+        new(9, "clientLeasesMax", KvSettingUnit.Count, 0, 10_000_000, limits => limits.MaxClientLeases,
+            (limits, value) => limits with { MaxClientLeases = (int)value }),
         new(10, "memoryQuotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.MemoryQuotaBytes,
             (limits, value) => limits with { MemoryQuotaBytes = value }) { IsAutomatic = true },
     ];
@@ -100,7 +102,7 @@ public sealed class KvSetting
     public bool Allows(long value) => (value >= Least && value <= Most) || (AllowsNone && value == KvLimits.None);
 
     /// <summary>The rules that must be in force before that value is proposed, because older builds cannot read it.</summary>
-    public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > KvCommand.KeyBytesMaxBeforeV4 ? RulesVersion.V4
+    public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > KvCommand.MaxKeyBytesBeforeV4 ? RulesVersion.V4
         : IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 
     /// <summary>Reads its value from those limits.</summary>

@@ -1,5 +1,6 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv;
@@ -12,7 +13,7 @@ public sealed class KvStore : IDisposable
     public const int RecordedHashInterval = 1000;
 
     /// <summary>How many recorded hashes are kept: enough for a node that is 15,000 entries behind another to share one with it.</summary>
-    public const int RecordedHashesMax = 16;
+    public const int MaxRecordedHashes = 16;
 
     /// <summary>See <see cref="CheckReaders"/>.</summary>
     public const int ReaderCheckIntervalMs = 250;
@@ -83,7 +84,7 @@ public sealed class KvStore : IDisposable
     /// <summary>The cluster time from which the leader of a term should propose <see cref="ExpireLeasesCommand"/>; 0 if it has not yet done so in its term,
     /// and <see cref="long.MaxValue"/> if there is nothing to do. Applying thread.</summary>
     public long ExpiryMs(long term) => HasLeases && _state.Leases.Term != term
-        ? 0 : Math.Min(_state.Leases.FirstEndMs, _state.Results.OldestMs == long.MaxValue ? long.MaxValue : _state.Results.OldestMs + OnceCommand.RememberedMs);
+        ? 0 : Math.Min(_state.Leases.FirstEndMs, _state.Results.OldestMs == long.MaxValue ? long.MaxValue : _state.Results.OldestMs + IdempotentCommand.RememberedMs);
 
     /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Applying thread.</summary>
     public long SnapshotBytes => _state.SnapshotBytes;
@@ -134,15 +135,15 @@ public sealed class KvStore : IDisposable
 
     /// <summary>Continues with the current entry. Most entries need one call. An entry that touches many keys may take several, so that the applying thread
     /// can do other work in between.</summary>
-    /// <param name="versionsMax">Maximum number of versions to write or drop; above 0.</param>
+    /// <param name="maxVersions">Maximum number of versions to write or drop; above 0.</param>
     /// <param name="result">The result for the proposer, once the entry is done.</param>
     /// <returns>True once it is done.</returns>
-    public bool GoOn(int versionsMax, out KvResult result)
+    public bool GoOn(int maxVersions, out KvResult result)
     {
         KvInvariant.Check(_entry.IsOpen, "no entry is open");
         result = default;
         using StoreLock.Scope scope = _state.Versions.Lock.Write();
-        if (!_entry.GoOn(ref versionsMax) || !_state.TryEndEntry(versionsMax))
+        if (!_entry.GoOn(ref maxVersions) || !_state.TryEndEntry(maxVersions))
         {
             return false;
         }
@@ -151,7 +152,7 @@ public sealed class KvStore : IDisposable
         Volatile.Write(ref _memoryBytes, _state.Versions.MemoryBytes);
         if (_state.AppliedIndex % RecordedHashInterval == 0)
         {
-            ReadOnlySpan<StateHash> kept = _recorded.AsSpan(Math.Max(0, _recorded.Length - RecordedHashesMax + 1));
+            ReadOnlySpan<StateHash> kept = _recorded.AsSpan(Math.Max(0, _recorded.Length - MaxRecordedHashes + 1));
             _recorded = [.. kept, new StateHash(_state.AppliedIndex, _state.Summarise().HashText())];
         }
 

@@ -1,4 +1,6 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
@@ -58,7 +60,7 @@ public sealed class KvView
     /// <summary>The part of <see cref="UsedBytes"/> that does not give way to puts: all but history, since rules version 3.</summary>
     public long LiveBytes { get; }
 
-    /// <summary>What history counts towards <see cref="KvLimits.HistoryBytesMax"/>, in bytes.</summary>
+    /// <summary>What history counts towards <see cref="KvLimits.MaxHistoryBytes"/>, in bytes.</summary>
     public long HistoryBytes { get; }
 
     /// <summary>True if the quota refused the last write that needed room, and there is no more room since. This is what this node has seen since it
@@ -92,14 +94,14 @@ public sealed class KvView
     internal ReaderRegistry Readers { get; }
 
     /// <summary>What the view's reader may do.</summary>
-    internal AccountRights Rights { get; private set; } = AccountRights.Everything;
+    internal AccountPermissions Rights { get; private set; } = AccountPermissions.Everything;
 
     /// <summary>Opens a read scope on this view. Unless this is the applying thread, or another reader of the view is open, a compaction may already have
     /// taken versions that it needs; <see cref="KvStore.OpenReader"/> is free of that.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
     /// <summary>The same view for somebody who may not read everything. It refuses what they may not read, before it looks anything up.</summary>
-    public KvView For(AccountRights rights)
+    public KvView For(AccountPermissions rights)
     {
         KvView limited = (KvView)MemberwiseClone();
         limited.Rights = rights;

@@ -1,3 +1,5 @@
+using RaftStore.Kv.Commands;
+
 namespace RaftStore.Kv;
 
 /// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="UpgradeRulesCommand"/> raises it.

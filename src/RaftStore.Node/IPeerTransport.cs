@@ -1,4 +1,6 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node;
 

@@ -7,10 +7,10 @@ namespace RaftStore.Node;
 public sealed class NodeClock
 {
     /// <summary>The lowest and the highest allowed <see cref="Factor"/>.</summary>
-    public const double FactorMin = 0.1;
+    public const double MinFactor = 0.1;
 
-    /// <inheritdoc cref="FactorMin"/>
-    public const double FactorMax = 10;
+    /// <inheritdoc cref="MinFactor"/>
+    public const double MaxFactor = 10;
 
     private readonly Lock _gate = new();
     private Leg _leg = new(0, 0, 1);
@@ -22,15 +22,15 @@ public sealed class NodeClock
     public long NowMs => Volatile.Read(ref _leg).At(SystemMs);
 
     /// <summary>The clock's speed relative to the machine's: 1.2 is a fifth faster. Changing it does not change the current time.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">The value is below <see cref="FactorMin"/> or above <see cref="FactorMax"/>.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">The value is below <see cref="MinFactor"/> or above <see cref="MaxFactor"/>.</exception>
     public double Factor
     {
         get => Volatile.Read(ref _leg).Factor;
         set
         {
-            if (!(value is >= FactorMin and <= FactorMax))
+            if (!(value is >= MinFactor and <= MaxFactor))
             {
-                throw new ArgumentOutOfRangeException(nameof(value), value, $"The speed must be from {FactorMin} to {FactorMax} times the machine's.");
+                throw new ArgumentOutOfRangeException(nameof(value), value, $"The speed must be from {MinFactor} to {MaxFactor} times the machine's.");
             }
 
             lock (_gate)

@@ -19,10 +19,10 @@ public sealed record NodeOptions
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
     /// <summary>Maximum bytes of proposals and reads that may wait for the pump. Further ones are refused.</summary>
-    public long InputBytesMax { get; init; } = 32L << 20;
+    public long MaxInputBytes { get; init; } = 32L << 20;
 
     /// <summary>Maximum number of callers that may wait. Further ones are refused.</summary>
-    public int WaitersMax { get; init; } = 100_000;
+    public int MaxWaiters { get; init; } = 100_000;
 
     /// <summary>A snapshot is taken once the log is longer than this and than the last snapshot, in bytes.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;

@@ -1,10 +1,10 @@
 using System.Diagnostics;
 using RaftStore.Node.Threads;
-using RaftStore.Storage;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node;
 
-/// <summary>Runs a <see cref="Replica"/> in production: two threads share the pump and the log (<see cref="DutyRoster"/>), one handles snapshots, and one reads
+/// <summary>Runs a <see cref="Replica"/> in production: two threads share the pump and the log (<see cref="ThreadRoles"/>), one handles snapshots, and one reads
 /// old entries for followers that are behind.</summary>
 public sealed class NodeRuntime : IDisposable
 {
@@ -28,8 +28,8 @@ public sealed class NodeRuntime : IDisposable
     private readonly Action<Exception> _onFatal;
     private readonly NodeClock _clock;
     private readonly ManualResetEventSlim _snapshotsStopped = new();
-    private readonly DutyRoster _roster = new(static () => NodeClock.SystemMs);
-    private readonly WorkPlace _place = new();
+    private readonly ThreadRoles _roster = new(static () => NodeClock.SystemMs);
+    private readonly InlinePolicy _place = new();
     private readonly RecentClients _clients;
     private readonly Thread _firstThread;
     private readonly Thread _secondThread;
@@ -298,7 +298,7 @@ public sealed class NodeRuntime : IDisposable
 
     private void RunBacklogs()
     {
-        BacklogWorker worker = _replica.BacklogWorker;
+        LogFetchWorker worker = _replica.LogFetchWorker;
         while (!_snapshotsStopped.IsSet && !IsFatal)
         {
             if (!worker.RunOnce())
@@ -312,7 +312,7 @@ public sealed class NodeRuntime : IDisposable
     {
         _snapshotsStopped.Set();
         _replica.SnapshotWorker.Stop();
-        _replica.BacklogWorker.Stop();
+        _replica.LogFetchWorker.Stop();
     }
 
     /// <summary>Stops all threads after the first failure of any of them, and reports it once.</summary>

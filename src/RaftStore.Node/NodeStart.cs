@@ -1,6 +1,9 @@
 using RaftStore.Kv;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Storage;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node;
 

@@ -1,4 +1,7 @@
+using RaftStore.Node.Corruption;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node;
 
@@ -66,7 +69,7 @@ public sealed record NodeStatus
     /// <summary>The progress of this node's repair.</summary>
     public RepairStatus Repair { get; init; }
 
-    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.UnappliedBytesMax"/>, new proposals are refused. It is updated only
+    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. It is updated only
     /// when something else here changes; under a leader that is at every heartbeat.</summary>
     public required long UnappliedBytes { get; init; }
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Node;
 
@@ -22,7 +23,7 @@ public static class PeerFrames
     public const int HeaderBytes = 16;
 
     /// <summary>The longest frame accepted: one batch of the largest size, or many small ones.</summary>
-    public const int LengthBytesMax = EntryBatch.LengthBytesMax + (64 << 10);
+    public const int MaxLengthBytes = EntryBatch.MaxLengthBytes + (64 << 10);
 
     /// <summary>Reads a frame's length from its first four bytes.</summary>
     /// <returns>-1 if the length is invalid; the connection must then be closed.</returns>
@@ -34,7 +35,7 @@ public static class PeerFrames
         }
 
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(start);
-        return length is >= HeaderBytes and <= LengthBytesMax ? (int)length : -1;
+        return length is >= HeaderBytes and <= MaxLengthBytes ? (int)length : -1;
     }
 
     /// <summary>The group that a frame is for, so that a host with several replicas can route it.</summary>

@@ -1,11 +1,15 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Forwarding;
+using RaftStore.Node.Loop;
 using RaftStore.Node.Membership;
-using RaftStore.Node.Pump;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node;
 
@@ -20,7 +24,7 @@ public sealed class Replica
     private readonly Tallies _tallies = new();
     private readonly WaiterPool<WriteWaiter> _writePool = new(pool => new WriteWaiter(pool));
     private readonly WaiterPool<ReadWaiter> _readPool = new(pool => new ReadWaiter(pool));
-    private readonly PumpPass _pass;
+    private readonly EventLoop _pass;
 
     /// <summary>Makes a node that has not run yet.</summary>
     public Replica(NodeOptions options, NodeStart start, IPeerTransport transport)
@@ -30,20 +34,20 @@ public sealed class Replica
         _gate = new FrameDecoder(options.Cluster, options.Raft.Id, options.Group);
         SnapshotFile? latest = start.Snapshots.Latest;
         SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs);
-        BacklogWorker = new BacklogWorker(start.Log.Reader, _inputs);
+        LogFetchWorker = new LogFetchWorker(start.Log.Reader, _inputs);
         Core = new RaftNode(options.Raft, start.Initial);
-        PumpContext context = new()
+        LoopContext context = new()
         {
             Options = options,
             Core = Core,
             Inputs = _inputs,
             Outbox = new Outbox(options.Cluster, options.Group, transport, _tallies),
-            Deadlines = new DeadlineWheel(start.Initial.NowMs),
+            Deadlines = new TimerWheel(start.Initial.NowMs),
             Ids = new UniqueIds(options.Raft, start.Initial),
             Tallies = _tallies,
             NowMs = start.Initial.NowMs,
         };
-        _pass = new PumpPass(context, new PumpParts(context, start, (SnapshotWorker, BacklogWorker), latest, _writePool));
+        _pass = new EventLoop(context, new LoopComponents(context, start, (SnapshotWorker, LogFetchWorker), latest, _writePool));
     }
 
     /// <summary>Its Raft group.</summary>
@@ -65,7 +69,7 @@ public sealed class Replica
     public SnapshotWorker SnapshotWorker { get; }
 
     /// <summary>Reads old log entries for followers that are behind, which must not happen on the pump either.</summary>
-    public BacklogWorker BacklogWorker { get; }
+    public LogFetchWorker LogFetchWorker { get; }
 
     /// <summary>The counters since the start.</summary>
     public NodeCounters Counters => _tallies.Read(_inputs.Waiters);
@@ -94,7 +98,7 @@ public sealed class Replica
         ReadOnlyMemory<byte> command, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
     {
         ArgumentOutOfRangeException.ThrowIfZero(command.Length, nameof(command));
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.CommandBytesMax, nameof(command));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.MaxCommandBytes, nameof(command));
         if (KvCommand.Check(command.Span) is { } broken)
         {
             // Once committed, it would stop every node, also after a restart.
@@ -242,7 +246,7 @@ public sealed class Replica
     internal InputLoad InputLoad => _inputs.Load;
 
     /// <summary>The load of the pump's own queues and tables. Pump thread.</summary>
-    internal PumpLoad PumpLoad => _pass.Load;
+    internal LoopLoad LoopLoad => _pass.Load;
 
     /// <summary>The proposals of a background job that a test runs itself, between two passes. Pump thread.</summary>
     internal JobProposals MakeJob() => _pass.MakeJob();

@@ -1,6 +1,8 @@
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node;
 
@@ -9,7 +11,7 @@ namespace RaftStore.Node;
 public sealed class SnapshotWorker
 {
     /// <summary>Maximum number of chunks that may wait to be written. Further ones are dropped, and the sender repeats them.</summary>
-    internal const int ChunksMax = 8;
+    internal const int MaxChunks = 8;
 
     /// <summary>How many chunks of a file are checked or loaded in one step. A step takes a few milliseconds, so that other jobs do not wait long.</summary>
     private const int PieceChunks = 16;
@@ -134,7 +136,7 @@ public sealed class SnapshotWorker
     {
         lock (_gate)
         {
-            if (order is ReceiveOrder && ++_waitingChunks > ChunksMax)
+            if (order is ReceiveJob && ++_waitingChunks > MaxChunks)
             {
                 _waitingChunks--;
                 return false;
@@ -166,7 +168,7 @@ public sealed class SnapshotWorker
                 return null;
             }
 
-            _waitingChunks -= order is ReceiveOrder ? 1 : 0;
+            _waitingChunks -= order is ReceiveJob ? 1 : 0;
             return order;
         }
     }
@@ -197,18 +199,18 @@ public sealed class SnapshotWorker
     {
         switch (order)
         {
-            case SaveOrder save:
+            case SaveJob save:
                 SnapshotFile? file = _saver.Save(save, nowMs);
                 _reports.AddEvent(file is null ? new SnapshotNotSaved(save.Metadata) : new SnapshotSaved(file.Metadata));
                 _senders.SnapshotWritten();
                 break;
-            case SendOrder send:
+            case SendJob send:
                 _senders.Begin(send, nowMs);
                 break;
             case SendAnswer answer:
                 _senders.Take(answer.Response, nowMs);
                 break;
-            case ResendOrder resend:
+            case ResendJob resend:
                 _senders.Resend(resend.Peer, nowMs);
                 break;
             case GiveUpOldSends:
@@ -217,20 +219,20 @@ public sealed class SnapshotWorker
             case CancelSends:
                 _senders.Cancel();
                 break;
-            case ReceiveOrder receive:
+            case ReceiveJob receive:
                 _receiver.Take(receive);
                 break;
-            case LoadOrder load:
+            case LoadJob load:
                 _receiver.Decided();
                 _loading.Begin(load);
                 break;
-            case PassOverOrder:
+            case SkipJob:
                 _receiver.Decided();
                 break;
-            case MarkOrder mark:
+            case MarkJob mark:
                 _reports.AddEvent(new QuarantineMarked(TryMark(mark.Note)));
                 break;
-            case UnmarkOrder:
+            case UnmarkJob:
                 _quarantine.Remove();
                 _reports.AddEvent(new QuarantineUnmarked());
                 break;

@@ -1,3 +1,6 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+
 namespace RaftStore.Raft;
 
 /// <summary>The state a node has in every role: Figure 2's state on all servers, and the work that follows from each change. Roles change it only through

@@ -4,7 +4,7 @@ namespace RaftStore.Raft;
 internal sealed class ElectionTimer(RaftOptions options, CoreState state)
 {
     /// <summary>How many times in a row a node without room lets the others go first. If no node has room, one must still lead.</summary>
-    private const int YieldsMax = 2;
+    private const int MaxYields = 2;
 
     private readonly Prng _prng = new(options.Seed);
     private int _yields;
@@ -24,7 +24,7 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     /// <returns>False if it has already done so often enough.</returns>
     public bool TryYield()
     {
-        if (_yields == YieldsMax)
+        if (_yields == MaxYields)
         {
             return false;
         }

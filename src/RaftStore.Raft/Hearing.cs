@@ -1,3 +1,5 @@
+using RaftStore.Raft.Roles;
+
 namespace RaftStore.Raft;
 
 /// <summary>Decides which messages count, and how high a term this node accepts. In Figure 2, a node adopts any higher term it hears of. But anybody who can
@@ -13,11 +15,11 @@ internal sealed class Hearing(CoreState state)
 {
     /// <summary>How far a term may lie above the highest that a member has used: as far as one election a second would raise it in twelve days. A node that
     /// was away still has its old term, and no cluster gets further ahead than this in the meantime.</summary>
-    public const long TermsAheadMax = 1 << 20;
+    public const long MaxTermsAhead = 1 << 20;
 
     /// <summary>The same limit for a non-member. It is so small that the members still accept this node's term after it has adopted one from a
     /// non-member.</summary>
-    public const long StrangersTermsAheadMax = TermsAheadMax / 64;
+    public const long MaxStrangersTermsAhead = MaxTermsAhead / 64;
 
     /// <summary>The highest term that this node accepted from a member. Terms from others do not count, so that they cannot lead this node out of the
     /// members' reach step by step.</summary>
@@ -56,7 +58,7 @@ internal sealed class Hearing(CoreState state)
     }
 
     private bool IsCredible(long term, bool isTrusted)
-        => isTrusted ? term <= _spoken + TermsAheadMax : state.IsLongWithoutLeader && term <= _spoken + StrangersTermsAheadMax;
+        => isTrusted ? term <= _spoken + MaxTermsAhead : state.IsLongWithoutLeader && term <= _spoken + MaxStrangersTermsAhead;
 
     // This node may not know yet that its leader, or the candidate it voted for, is a member.
     private bool IsTrusted(NodeId from, Role role)

@@ -7,7 +7,7 @@ public sealed class HeldMessages(Action<Message> send)
 {
     /// <summary>Maximum number of held messages. So many pile up only if the disk hangs. Then each new one replaces the newest: nearly all are
     /// acknowledgements, and each also covers the earlier ones.</summary>
-    public const int CountMax = 256;
+    public const int MaxCount = 256;
 
     private readonly List<HeldMessage> _held = [];
     private PersistToken _durable;
@@ -22,7 +22,7 @@ public sealed class HeldMessages(Action<Message> send)
         {
             send(held.Message);
         }
-        else if (_held.Count < CountMax)
+        else if (_held.Count < MaxCount)
         {
             _held.Add(held);
         }

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Log;
+
 namespace RaftStore.Raft;
 
 /// <summary>Checks whether an honest member could have sent a message. Peers may have bugs: a message that fails here is dropped and counted, so the

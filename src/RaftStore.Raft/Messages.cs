@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft;
 

@@ -1,3 +1,7 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+
 namespace RaftStore.Raft;
 
 /// <summary>The role that a node plays in its term.</summary>
@@ -84,7 +88,7 @@ public sealed partial class RaftNode
 
         if (message.Term < Term)
         {
-            LateMessages.Answer(message, _state);
+            StaleMessages.Answer(message, _state);
             return;
         }
 
@@ -115,7 +119,7 @@ public sealed partial class RaftNode
         long lengthBytes = EntryBatch.HeaderBytes;
         foreach (ReadOnlyMemory<byte> command in commands)
         {
-            if (command.Length > EntryBatch.LengthBytesMax - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes)
+            if (command.Length > EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes)
             {
                 throw new ArgumentException($"A command of {command.Length} bytes is too large for a batch.", nameof(commands));
             }

@@ -1,3 +1,7 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+
 namespace RaftStore.Raft;
 
 /// <content>What a member of a cluster shows of itself.</content>

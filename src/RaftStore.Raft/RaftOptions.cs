@@ -1,3 +1,6 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+
 namespace RaftStore.Raft;
 
 /// <summary>A node's settings, fixed at its start.</summary>
@@ -23,7 +26,7 @@ public sealed class RaftOptions
     public int HeartbeatIntervalMs { get; init; } = 100;
 
     /// <summary>Proposals are refused once this many bytes of entries wait to be applied.</summary>
-    public long UnappliedBytesMax { get; init; } = 64L << 20;
+    public long MaxUnappliedBytes { get; init; } = 64L << 20;
 
     /// <summary>Bytes of applied entries kept in memory for followers that are behind. Older entries are read from the log on disk.</summary>
     public long CatchUpBytes { get; init; } = CatchUpBytesDefault;
@@ -32,16 +35,16 @@ public sealed class RaftOptions
     public int BacklogBytes { get; init; } = 2 << 20;
 
     /// <summary>Maximum bytes of one AppendEntries message; a larger batch travels alone.</summary>
-    public int AppendBytesMax { get; init; } = 256 << 10;
+    public int MaxAppendBytes { get; init; } = 256 << 10;
 
     /// <summary>Maximum unanswered bytes of entries in flight to one follower.</summary>
-    public long InflightBytesMax { get; init; } = 8L << 20;
+    public long MaxInflightBytes { get; init; } = 8L << 20;
 
     /// <summary>Maximum AppendEntries messages to one follower that may not have arrived yet.</summary>
-    public int InflightMessagesMax { get; init; } = 64;
+    public int MaxInflightMessages { get; init; } = 64;
 
     /// <summary>Maximum number of reads waiting for confirmation in the core; one such read may stand for any number of callers.</summary>
-    public int PendingReadsMax { get; init; } = 4096;
+    public int MaxPendingReads { get; init; } = 4096;
 
     internal void Validate()
     {
@@ -57,8 +60,8 @@ public sealed class RaftOptions
                     + $"greater than the one before, and the first greater than 0.");
         }
 
-        if (UnappliedBytesMax <= 0 || CatchUpBytes < 0 || BacklogBytes <= 0 || AppendBytesMax <= 0 || InflightBytesMax <= 0 || InflightMessagesMax <= 0
-            || PendingReadsMax <= 0)
+        if (MaxUnappliedBytes <= 0 || CatchUpBytes < 0 || BacklogBytes <= 0 || MaxAppendBytes <= 0 || MaxInflightBytes <= 0 || MaxInflightMessages <= 0
+            || MaxPendingReads <= 0)
         {
             throw new ArgumentException("Every bound must be above 0; the catch-up window may be 0.");
         }

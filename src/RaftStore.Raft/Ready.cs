@@ -1,3 +1,5 @@
+using RaftStore.Raft.Log;
+
 namespace RaftStore.Raft;
 
 /// <summary>One piece of work for the log writer. Requests are carried out in the order they were given, and the parts of each in the order listed
@@ -56,7 +58,7 @@ public sealed class Ready
 
     /// <summary>Entries that followers lack and that are no longer in memory. Read them from the log on disk, off the pump's thread, and pass them to
     /// <see cref="RaftNode.Take"/>.</summary>
-    public List<BacklogRequest> BacklogWanted { get; } = [];
+    public List<LogFetchRequest> BacklogWanted { get; } = [];
 
     /// <summary>Followers that need an entry which the log on disk no longer has either. Send them a snapshot.</summary>
     public List<NodeId> SnapshotsWanted { get; } = [];

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Log;
+
 namespace RaftStore.Raft;
 
 /// <summary>Builds the next <see cref="Ready"/>. It alone decides which list a message goes to, by one rule: no message leaves before its sender's term

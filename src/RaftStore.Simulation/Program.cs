@@ -5,6 +5,7 @@ using RaftStore.Simulation;
 //        RaftStore.Simulation [--seeds N] [--first F]   runs many seeds and reports the failures
 //        RaftStore.Simulation --until-failure S|S-S …   runs these seeds one by one, and stops at the first failure; for scripts/mutants.sh
 //        RaftStore.Simulation --speed   measures how fast three nodes are simulated
+
 const ulong DefaultRuns = 2000;
 switch (args)
 {

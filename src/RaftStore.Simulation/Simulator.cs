@@ -1,3 +1,7 @@
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Workload;
+using RaftStore.Simulation.World;
+
 namespace RaftStore.Simulation;
 
 /// <summary>The result of a run.</summary>

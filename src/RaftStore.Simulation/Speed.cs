@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using RaftStore.Simulation.Faults;
 
 namespace RaftStore.Simulation;
 

@@ -1,6 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Reflection;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Founding;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Workload;
 
 namespace RaftStore.Simulation;
 

@@ -1,11 +1,14 @@
 using System.Globalization;
 using System.Text;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage;
 
 /// <summary>How far a node has got with forming its cluster.</summary>
-public enum FormationState
+public enum BootstrapPhase
 {
     /// <summary>The cluster id is drawn and saved here, but maybe not yet by every founder: nobody may vote.</summary>
     Forming,
@@ -21,7 +24,7 @@ public enum FormationState
 /// <param name="State">Whether the cluster is formed.</param>
 /// <param name="Founders">The founding configuration, in force until a snapshot or an entry brings another. For a node that joined later: the members
 /// it was told when it joined, including itself.</param>
-public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, FormationState State, Configuration Founders)
+public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration Founders)
 {
     /// <summary>The number with which a joining node's directory claimed its id; 0 for a founder.</summary>
     public ulong Instance { get; init; }
@@ -117,11 +120,11 @@ public sealed class DataDirectory : IDisposable
     /// <exception cref="StorageIoException">It is not known whether the old identity or the new one is durable.</exception>
     public void WriteIdentity(NodeIdentity identity)
     {
-        if (identity.State == FormationState.Formed && Identity?.State != FormationState.Formed)
+        if (identity.State == BootstrapPhase.Formed && Identity?.State != BootstrapPhase.Formed)
         {
             if (Identity is null)
             {
-                DurableFiles.Replace(_files, Path, IdentityFile.Name, IdentityFile.Encode(identity with { State = FormationState.Forming }));
+                DurableFiles.Replace(_files, Path, IdentityFile.Name, IdentityFile.Encode(identity with { State = BootstrapPhase.Forming }));
             }
 
             BeginLog(identity.Cluster);
@@ -223,9 +226,9 @@ public sealed class DataDirectory : IDisposable
             return null;
         }
 
-        NodeIdentity identity = IdentityFile.Decode(identityPath, DurableFiles.ReadWhole(files, identityPath, IdentityFile.LengthBytesMax));
+        NodeIdentity identity = IdentityFile.Decode(identityPath, DurableFiles.ReadWhole(files, identityPath, IdentityFile.MaxLengthBytes));
         string walPath = DurableFiles.Combine(path, WalName);
-        if (identity.State == FormationState.Formed && !(files.DirectoryExists(walPath) && WalDirectory.IsBegun(files, walPath)))
+        if (identity.State == BootstrapPhase.Formed && !(files.DirectoryExists(walPath) && WalDirectory.IsBegun(files, walPath)))
         {
             throw new DataDirectoryException(walPath, -1,
                 $"the log of node {identity.Name} is missing. Move it back, or replace the node; if it was the only one, restore a backup");

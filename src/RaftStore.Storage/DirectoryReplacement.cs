@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
@@ -47,7 +48,7 @@ internal static class DirectoryReplacement
     internal static void Finish(IFileSystem files, string path, IReadOnlyList<string> names)
     {
         string identityPath = DurableFiles.Combine(PendingPath(path), IdentityFile.Name);
-        ClusterId coming = IdentityFile.Decode(identityPath, DurableFiles.ReadWhole(files, identityPath, IdentityFile.LengthBytesMax)).Cluster;
+        ClusterId coming = IdentityFile.Decode(identityPath, DurableFiles.ReadWhole(files, identityPath, IdentityFile.MaxLengthBytes)).Cluster;
         string aside = AsidePath(path, coming);
         files.CreateDirectory(aside);
         files.SyncDirectory(path);

@@ -3,6 +3,9 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
@@ -18,7 +21,7 @@ internal static class IdentityFile
     internal const string Name = "identity.json";
 
     /// <summary>The maximum length: 7 founders with names and addresses take 2 KiB, so this has room for hundreds.</summary>
-    internal const int LengthBytesMax = 1 << 20;
+    internal const int MaxLengthBytes = 1 << 20;
 
     private const int Format = 1;
     private const string ChecksumStart = ",\n  \"crc32c\": \"";
@@ -38,7 +41,7 @@ internal static class IdentityFile
             json.WriteString("cluster", identity.Cluster.ToString());
             json.WriteNumber("node", identity.Node.Value);
             json.WriteString("name", identity.Name);
-            json.WriteString("state", identity.State == FormationState.Formed ? "formed" : "forming");
+            json.WriteString("state", identity.State == BootstrapPhase.Formed ? "formed" : "forming");
             Write(json, "founders", identity.Founders.Voters);
             if (identity.Instance != 0)
             {
@@ -151,8 +154,8 @@ internal static class IdentityFile
             Text(root, "name"),
             state switch
             {
-                "formed" => FormationState.Formed,
-                "forming" => FormationState.Forming,
+                "formed" => BootstrapPhase.Formed,
+                "forming" => BootstrapPhase.Forming,
                 _ => throw new FormatException($"state is '{state}'"),
             },
             members)

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
@@ -18,7 +19,7 @@ public sealed class QuarantineMark
     public const string Name = "quarantine.json";
 
     /// <summary>Maximum length; a number, a flag and two hashes take 200 bytes.</summary>
-    private const int LengthBytesMax = 4096;
+    private const int MaxLengthBytes = 4096;
 
     private static readonly JsonWriterOptions Layout = new() { Indented = true, NewLine = "\n" };
 
@@ -43,7 +44,7 @@ public sealed class QuarantineMark
 
         try
         {
-            using JsonDocument document = JsonDocument.Parse(DurableFiles.ReadWhole(_files, Path, LengthBytesMax));
+            using JsonDocument document = JsonDocument.Parse(DurableFiles.ReadWhole(_files, Path, MaxLengthBytes));
             JsonElement root = document.RootElement;
             return new QuarantineNote(
                 Math.Max(0, root.GetProperty("index").GetInt64()),

@@ -33,11 +33,11 @@ internal sealed class HistoryCheck
         _ranges = new Ranges(history, _keys, _revisions);
     }
 
-    private bool IsFull => _violations.Count >= _options.ViolationsMax;
+    private bool IsFull => _violations.Count >= _options.MaxViolations;
 
     public CheckResult Run()
     {
-        foreach (Contradiction contradiction in _revisions.Check(_history).Take(_options.ViolationsMax))
+        foreach (Contradiction contradiction in _revisions.Check(_history).Take(_options.MaxViolations))
         {
             Report(contradiction.Piece[^1].Key, contradiction);
         }
@@ -51,7 +51,7 @@ internal sealed class HistoryCheck
             }
         }
 
-        foreach ((string key, Contradiction contradiction) in _ranges.AddSightings().Take(_options.ViolationsMax))
+        foreach ((string key, Contradiction contradiction) in _ranges.AddSightings().Take(_options.MaxViolations))
         {
             Report(key, contradiction);
         }
@@ -150,7 +150,7 @@ internal sealed class HistoryCheck
             return;
         }
 
-        LinearizationSearch search = new(problem, new SearchLimits(_options.StepsMax, _options.MemoryBytesMax, IsOver));
+        LinearizationSearch search = new(problem, new SearchLimits(_options.MaxSteps, _options.MaxMemoryBytes, IsOver));
         SearchEnd end = search.Run();
         _steps += search.Steps;
         if (end == SearchEnd.GaveUp)

@@ -139,7 +139,7 @@ internal sealed class Shortening(string key, CheckOptions options)
         }
 
         search = new LinearizationSearch(problem,
-            new SearchLimits(options.ShorteningStepsMax, options.MemoryBytesMax, () => IsTimeUp && options.ShorteningTime > TimeSpan.Zero));
+            new SearchLimits(options.MaxShorteningSteps, options.MaxMemoryBytes, () => IsTimeUp && options.ShorteningTime > TimeSpan.Zero));
         return search.Run() == SearchEnd.None;
     }
 
@@ -156,10 +156,10 @@ internal sealed class Shortening(string key, CheckOptions options)
             .SelectMany(entry => entry.Floor.By is { } told ? [told, entry.Source] : new[] { entry.Source })
             .Distinct<Operation>(ReferenceEqualityComparer.Instance).OrderBy(operation => operation.InvokedAt)];
         string title = $"No order explains {(piece.Length == 1 ? "this operation" : $"these {piece.Length} operations")} on '{Wording.Short(key)}'";
-        List<string> sentences = [.. piece.Take(DeadEnd.OrderMax).Select(operation => Wording.Tell(operation, options.UnitsPerSecond, key))];
-        if (piece.Length > DeadEnd.OrderMax)
+        List<string> sentences = [.. piece.Take(DeadEnd.MaxOrder).Select(operation => Wording.Tell(operation, options.UnitsPerSecond, key))];
+        if (piece.Length > DeadEnd.MaxOrder)
         {
-            sentences.Add($"And {piece.Length - DeadEnd.OrderMax} more.");
+            sentences.Add($"And {piece.Length - DeadEnd.MaxOrder} more.");
         }
 
         sentences.Add(title + ".");

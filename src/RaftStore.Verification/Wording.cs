@@ -6,7 +6,7 @@ namespace RaftStore.Verification;
 /// <summary>Describes operations in plain sentences.</summary>
 internal static class Wording
 {
-    private const int TextMax = 48;
+    private const int MaxText = 48;
 
     /// <summary>Shortens a key or value, and removes anything that could control a terminal.</summary>
     public static string Short(string text)
@@ -14,7 +14,7 @@ internal static class Wording
         StringBuilder shown = new();
         foreach (Rune rune in text.EnumerateRunes())
         {
-            if (shown.Length >= TextMax)
+            if (shown.Length >= MaxText)
             {
                 return shown.Append('…').ToString();
             }

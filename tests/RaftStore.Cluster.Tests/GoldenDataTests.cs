@@ -4,9 +4,13 @@ using System.Net.Http.Headers;
 using System.Text.Json.Nodes;
 using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -45,18 +49,18 @@ public sealed class GoldenDataTests : IDisposable
     {
         string golden = Unpack(name);
         JsonNode recorded = Read(golden, "status.json")["stateHash"]!;
-        KeptSnapshot backup = KeptSnapshot.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
+        BackupFile backup = BackupFile.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
 
         // The backup's file states the hash that its writer had after the last write.
         Assert.Equal((string)recorded["hash"]!, HashAfter((long)recorded["index"]!));
         Assert.Equal(backup.Facts.StateHash, HashAfter(backup.Metadata.LastIncluded.Index));
-        Assert.Equal(backup.Facts.StateHash, KeptSnapshot.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap")).Current.Hash);
+        Assert.Equal(backup.Facts.StateHash, BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap")).Current.Hash);
 
         string HashAfter(long index)
         {
             PosixFileSystem files = new();
             using DataDirectory directory = DataDirectory.Open(files, Path.Combine(golden, "data"));
-            SurvivingState state = SurvivingState.Read(files, directory, beforeIndex: index + 1);
+            QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex: index + 1);
             Assert.InRange(state.Snapshot.Index, 1, index - 1);
             return state.Store.Current.Hash;
         }

@@ -2,8 +2,11 @@ using System.Globalization;
 using System.Text;
 using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Raft;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Cluster.Tests;
 

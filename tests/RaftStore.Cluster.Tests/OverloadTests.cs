@@ -10,7 +10,7 @@ public sealed class OverloadTests
     private const int ValueBytes = 1_000_000;
 
     /// <summary>What one node accepts before anything is applied: 64 MiB in its log, and 32 MiB waiting for it.</summary>
-    private const int HeldBytesMax = 96 << 20;
+    private const int MaxHeldBytes = 96 << 20;
 
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
 
@@ -44,8 +44,8 @@ public sealed class OverloadTests
             return shed >= 60;
         }, Deadline);
 
-        await cluster.HoldsAsync($"no more than {HeldBytesMax} bytes wait",
-            () => Task.FromResult(writes.Count(write => !write.IsCompleted) <= HeldBytesMax / ValueBytes), Deadline);
+        await cluster.HoldsAsync($"no more than {MaxHeldBytes} bytes wait",
+            () => Task.FromResult(writes.Count(write => !write.IsCompleted) <= MaxHeldBytes / ValueBytes), Deadline);
         long bytesInLog = await MetricAsync(http, leader, "raftstore_raft_unapplied_bytes{group=\"0\"}");
         Assert.InRange(bytesInLog, ValueBytes, 64 << 20);
         Assert.Equal("v", (await leader.Http.GetAsync("before")).Value);

@@ -1,7 +1,12 @@
 using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Tests;
 

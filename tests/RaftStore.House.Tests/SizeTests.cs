@@ -5,8 +5,8 @@ namespace RaftStore.House.Tests;
 /// <summary>Lines and methods stay short enough to read at a glance.</summary>
 public sealed class SizeTests
 {
-    private const int MemberLinesMax = 70;
-    private const int LineCharactersMax = 160;
+    private const int MaxMemberLines = 70;
+    private const int MaxLineCharacters = 160;
     private const int TerminalWidth = 80;
 
     [Fact]
@@ -14,7 +14,7 @@ public sealed class SizeTests
     {
         Rule.AssertNone(
             Repository.Files(".cs")
-            .SelectMany(path => LongLines(Repository.Read(path)).Select(line => $"{path}:{line}: above {LineCharactersMax} characters")));
+            .SelectMany(path => LongLines(Repository.Read(path)).Select(line => $"{path}:{line}: above {MaxLineCharacters} characters")));
     }
 
     [Fact]
@@ -39,8 +39,8 @@ public sealed class SizeTests
     public void Members_Length_IsWithinLimit()
     {
         Rule.AssertNone(Repository.Files(".cs").SelectMany(path => Members.Of(Repository.Read(path))
-            .Where(member => member.LineCount > MemberLinesMax)
-            .Select(member => $"{path}:{member.FirstLine}: {member.LineCount} lines, above {MemberLinesMax}: {member.Head}")));
+            .Where(member => member.LineCount > MaxMemberLines)
+            .Select(member => $"{path}:{member.FirstLine}: {member.LineCount} lines, above {MaxMemberLines}: {member.Head}")));
     }
 
     [Fact]
@@ -113,10 +113,10 @@ public sealed class SizeTests
     [Fact]
     public void Members_OneAboveLimit_IsMeasuredCorrectly()
     {
-        string body = string.Concat(Enumerable.Repeat("        Call(\"}\");\n", MemberLinesMax));
+        string body = string.Concat(Enumerable.Repeat("        Call(\"}\");\n", MaxMemberLines));
         string sample = $"class C\n{{\n    void M()\n    {{\n{body}    }}\n}}\n";
 
-        Assert.Equal(MemberLinesMax + 3, Assert.Single(Members.Of(sample)).LineCount);
+        Assert.Equal(MaxMemberLines + 3, Assert.Single(Members.Of(sample)).LineCount);
     }
 
     /// <summary>The numbers of the lines that are too long. Raw strings are exempt: they are pages or server answers.</summary>
@@ -127,7 +127,7 @@ public sealed class SizeTests
         for (int i = 0; i < lines.Length; i++)
         {
             int quotes = lines[i].AsSpan().Count("\"\"\"");
-            if (lines[i].Length > LineCharactersMax && !isRaw && quotes == 0)
+            if (lines[i].Length > MaxLineCharacters && !isRaw && quotes == 0)
             {
                 yield return i + 1;
             }

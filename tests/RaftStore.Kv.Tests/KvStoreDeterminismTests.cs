@@ -1,11 +1,12 @@
 using System.Globalization;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
 
 public sealed class KvStoreDeterminismTests
 {
-    private static readonly KvLimits BriefHistory = new() { HistoryAgeMs = 2_000, HistoryRevisionsMin = 20, QuotaBytes = 2_000_000, HistoryPercent = 1 };
+    private static readonly KvLimits BriefHistory = new() { HistoryAgeMs = 2_000, MinHistoryRevisions = 20, QuotaBytes = 2_000_000, HistoryPercent = 1 };
 
     [Theory]
     [InlineData(1)]

@@ -1,6 +1,7 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Tests;
 
@@ -21,10 +22,10 @@ public sealed class KvStoreModelTests
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public void Store_RandomCommands_MatchesNaiveStore(int seed, long ageMs, int historyPercent, long revisionsMin, long quotaBytes,
+    public void Store_RandomCommands_MatchesNaiveStore(int seed, long ageMs, int historyPercent, long minRevisions, long quotaBytes,
         KvStatus[] mustHappen)
     {
-        KvLimits limits = new() { HistoryAgeMs = ageMs, HistoryPercent = historyPercent, HistoryRevisionsMin = revisionsMin, QuotaBytes = quotaBytes };
+        KvLimits limits = new() { HistoryAgeMs = ageMs, HistoryPercent = historyPercent, MinHistoryRevisions = minRevisions, QuotaBytes = quotaBytes };
         NaiveStore naive = new(limits);
         KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
         KvStore store = new(state);
@@ -53,7 +54,7 @@ public sealed class KvStoreModelTests
         }
 
         Assert.Equal(mustHappen, happened);
-        Assert.Equal(revisionsMin < 1_000, store.Current.CompactedRevision > 0);
+        Assert.Equal(minRevisions < 1_000, store.Current.CompactedRevision > 0);
         Assert.True(store.Current.Revision > 300, $"only {store.Current.Revision} revisions were made");
     }
 
@@ -63,14 +64,14 @@ public sealed class KvStoreModelTests
     [InlineData(13, 25, 3, 1)]
     [InlineData(14, 60, 0, 2)]
     [InlineData(15, 60, 39, 5)]
-    public void Store_Compacted_MatchesNaiveStore(int seed, int compactOneIn, int pauseMsMax, int historyKiB)
+    public void Store_Compacted_MatchesNaiveStore(int seed, int compactOneIn, int maxPauseMs, int historyKiB)
     {
         // While time stands still, a backlog lasts for many entries, so that later compactions and the policy interact with it.
-        KvLimits limits = new() { QuotaBytes = 100L * (historyKiB << 10), HistoryPercent = 1, HistoryRevisionsMin = 20 };
+        KvLimits limits = new() { QuotaBytes = 100L * (historyKiB << 10), HistoryPercent = 1, MinHistoryRevisions = 20 };
         NaiveStore naive = new(limits);
         KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
         KvStore store = new(state);
-        RandomCommands commands = new(seed) { CompactOneIn = compactOneIn, PauseMsMax = pauseMsMax };
+        RandomCommands commands = new(seed) { CompactOneIn = compactOneIn, MaxPauseMs = maxPauseMs };
         SortedSet<KvStatus> happened = [];
         int withBacklog = 0;
         for (int index = 1; index <= 1_000; index++)
@@ -98,7 +99,7 @@ public sealed class KvStoreModelTests
         }
 
         Assert.Equal([KvStatus.Done, KvStatus.ConditionFailed, KvStatus.AlreadyCompacted, KvStatus.FutureRevision], happened);
-        Assert.True(pauseMsMax > 0 || withBacklog > 50, $"there was a backlog at {withBacklog} entries only");
+        Assert.True(maxPauseMs > 0 || withBacklog > 50, $"there was a backlog at {withBacklog} entries only");
     }
 
     [Theory]
@@ -107,7 +108,7 @@ public sealed class KvStoreModelTests
     [InlineData(23, 1, 8L << 30)]
     public void Store_RandomTransactions_MatchesNaiveStore(int seed, int transactOneIn, long quotaBytes)
     {
-        KvLimits limits = new() { HistoryAgeMs = 500, HistoryRevisionsMin = 5, QuotaBytes = quotaBytes };
+        KvLimits limits = new() { HistoryAgeMs = 500, MinHistoryRevisions = 5, QuotaBytes = quotaBytes };
         NaiveStore naive = new(limits);
         KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
         KvStore store = new(state);

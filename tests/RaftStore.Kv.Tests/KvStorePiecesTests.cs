@@ -1,4 +1,5 @@
 using System.Text;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 
@@ -13,7 +14,7 @@ public sealed class KvStorePiecesTests
     [InlineData(64)]
     public void Entries_AppliedInPieces_GiveSameState(int versionsAtOnce)
     {
-        KvLimits limits = new() { HistoryAgeMs = 300, HistoryRevisionsMin = 5 };
+        KvLimits limits = new() { HistoryAgeMs = 300, MinHistoryRevisions = 5 };
         KvStore whole = new(new KvState(limits));
         KvStore pieces = new(new KvState(limits));
         RandomCommands commands = new(seed: 21) { CompactOneIn = 20, TransactOneIn = 4 };

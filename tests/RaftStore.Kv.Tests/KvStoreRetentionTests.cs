@@ -1,4 +1,6 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 
@@ -11,7 +13,7 @@ public sealed class KvStoreRetentionTests
     [Fact]
     public void History_ReachesItsAge_IsDropped()
     {
-        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 1_000, HistoryRevisionsMin = 1 });
+        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 1_000, MinHistoryRevisions = 1 });
         Apply(store, 0, PutCommand.Encode("a"u8, "1"u8));
         Apply(store, 100, PutCommand.Encode("a"u8, "2"u8));
         Apply(store, 200, PutCommand.Encode("a"u8, "3"u8));
@@ -34,7 +36,7 @@ public sealed class KvStoreRetentionTests
     [Fact]
     public void History_NewestRevisions_AlwaysStay()
     {
-        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, HistoryPercent = 0, HistoryRevisionsMin = 1_000 });
+        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, HistoryPercent = 0, MinHistoryRevisions = 1_000 });
         for (int i = 1; i <= 1_001; i++)
         {
             Apply(store, i, PutCommand.Encode("a"u8, "v"u8));
@@ -50,7 +52,7 @@ public sealed class KvStoreRetentionTests
     public void History_TooLarge_IsDroppedEarly()
     {
         const int ValueBytes = 1_000;
-        KvState state = new(new KvLimits { QuotaBytes = 40_000, HistoryPercent = 25, HistoryRevisionsMin = 2 });
+        KvState state = new(new KvLimits { QuotaBytes = 40_000, HistoryPercent = 25, MinHistoryRevisions = 2 });
         KvStore store = new(state);
         for (int i = 0; i < 100; i++)
         {
@@ -67,7 +69,7 @@ public sealed class KvStoreRetentionTests
     [Fact]
     public void Tombstone_AtCompactedRevision_IsDropped()
     {
-        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, HistoryRevisionsMin = 1 });
+        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, MinHistoryRevisions = 1 });
         Apply(store, 0, PutCommand.Encode("a"u8, "1"u8));
         Apply(store, 0, DeleteCommand.Encode("a"u8));
         KvView before = store.Current;
@@ -87,7 +89,7 @@ public sealed class KvStoreRetentionTests
     public void Trimming_AfterLongPause_DropsMoreButLimited()
     {
         const int Window = KvState.TrimsPerMs * KvState.TrimWindowMs;
-        KvState state = new(new KvLimits { HistoryAgeMs = 1_000, HistoryRevisionsMin = 0 }) { Rules = RulesVersion.V2 };
+        KvState state = new(new KvLimits { HistoryAgeMs = 1_000, MinHistoryRevisions = 0 }) { Rules = RulesVersion.V2 };
         KvStore store = new(state);
         for (int i = 0; i < 3_000; i++)
         {

@@ -1,4 +1,6 @@
 using System.Buffers;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 
@@ -20,7 +22,7 @@ public sealed class KvStoreSettingsTests
         KvResult result = Change(("keyBytesMax", 3), ("historyAge", 60_000));
 
         Assert.Equal(new KvResult(KvStatus.Done, 2, 0, 0, null), result);
-        Assert.Equal(KvLimits.Default with { KeyBytesMax = 3, HistoryAgeMs = 60_000 }, _store.Current.Limits);
+        Assert.Equal(KvLimits.Default with { MaxKeyBytes = 3, HistoryAgeMs = 60_000 }, _store.Current.Limits);
         Assert.Equal(KvLimits.Default, untouched.Limits);
         Assert.Equal(before, untouched.Hash);
         Assert.Equal(KvStatus.TooLarge, Apply(PutCommand.Encode("abcd"u8, "1"u8)).Status);

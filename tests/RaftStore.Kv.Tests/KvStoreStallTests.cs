@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 using Xunit.Abstractions;
@@ -12,7 +13,7 @@ namespace RaftStore.Kv.Tests;
 public sealed class KvStoreStallTests(ITestOutputHelper output)
 {
     /// <summary>Maximum allocation of a call: the largest growth step of any array, and a thousand new headers.</summary>
-    private const long AllocatedBytesMax = 256 << 10;
+    private const long MaxAllocatedBytes = 256 << 10;
 
     private long _index;
     private long _longestTicks;
@@ -64,10 +65,10 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
                 Apply(store, state, 0, PutCommand.Encode(Bytes.Numbered("k", key), "value"u8));
             }
 
-            for (int part = 0; part < Keys; part += KvCommand.RangeKeysMax)
+            for (int part = 0; part < Keys; part += KvCommand.MaxRangeKeys)
             {
                 // The cost of ten thousand deletions is limited by their number, not by the slices tested here.
-                KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + KvCommand.RangeKeysMax));
+                KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + KvCommand.MaxRangeKeys));
                 store.Apply(++_index, 0, DeleteRangeCommand.Encode(range));
                 store.Publish();
             }
@@ -99,7 +100,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         long ticks = Stopwatch.GetTimestamp() - started;
         _longestTicks = Math.Max(_longestTicks, ticks);
         _longestUncollectedTicks = GC.CollectionCount(0) == collections ? Math.Max(_longestUncollectedTicks, ticks) : _longestUncollectedTicks;
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, AllocatedBytesMax);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, MaxAllocatedBytes);
         Assert.InRange(events - state.Totals.Versions, -1, (KvState.TrimsPerMs * KvState.TrimWindowMs) + KvState.SpareTrims);
     }
 

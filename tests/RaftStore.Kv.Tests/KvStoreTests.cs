@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
@@ -125,7 +126,7 @@ public sealed class KvStoreTests
     [Fact]
     public void DeleteRange_OneKeyTooMany_ChangesNothing()
     {
-        for (int i = 0; i <= KvCommand.RangeKeysMax; i++)
+        for (int i = 0; i <= KvCommand.MaxRangeKeys; i++)
         {
             _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), []));
         }
@@ -141,7 +142,7 @@ public sealed class KvStoreTests
     [Fact]
     public void Quota_Reached_AllowsOnlyDeletes()
     {
-        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100, HistoryAgeMs = 0, HistoryRevisionsMin = 0 });
+        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100, HistoryAgeMs = 0, MinHistoryRevisions = 0 });
         byte[] value = new byte[49];
         Assert.Equal(KvStatus.Done, store.Apply(1, 0, PutCommand.Encode("a"u8, value)).Status);
         Assert.Equal(KvStatus.Done, store.Apply(2, 0, PutCommand.Encode("b"u8, value)).Status);
@@ -159,7 +160,7 @@ public sealed class KvStoreTests
     [Fact]
     public void Limits_KeyOrValueTooLong_IsRefused()
     {
-        KvStore store = Bytes.Store(new KvLimits { KeyBytesMax = 3, ValueBytesMax = 5 });
+        KvStore store = Bytes.Store(new KvLimits { MaxKeyBytes = 3, MaxValueBytes = 5 });
         Assert.Equal(KvStatus.Done, store.Apply(1, 0, PutCommand.Encode("abc"u8, "12345"u8)).Status);
         Assert.Equal(new KvResult(KvStatus.TooLarge, 2, 0, 0, null), store.Apply(2, 0, PutCommand.Encode("abcd"u8, [])));
         Assert.Equal(KvStatus.TooLarge, store.Apply(3, 0, PutCommand.Encode("abc"u8, "123456"u8)).Status);

@@ -1,6 +1,9 @@
 using System.Buffers;
 using System.Globalization;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 
@@ -18,7 +21,7 @@ public sealed class KvViewConcurrencyTests
         // A round writes its number to every key. At each revision that ends a round, all keys have the same number in every view. In the middle of one, the
         // first keys have one more than the others.
         // Freed versions are poisoned. With such small segments, versions also move and segments are unmapped all the time.
-        KvLimits limits = new() { HistoryAgeMs = 0, HistoryRevisionsMin = 3 * KeysOfARound };
+        KvLimits limits = new() { HistoryAgeMs = 0, MinHistoryRevisions = 3 * KeysOfARound };
         using KvStore store = new(new KvState(limits, versions: new VersionStore(segmentBytes: 512)));
         using CancellationTokenSource written = new();
         Task<int>[] readers =

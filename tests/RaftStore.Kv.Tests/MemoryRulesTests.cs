@@ -1,5 +1,9 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests;
 
@@ -21,9 +25,9 @@ public sealed class MemoryRulesTests : IDisposable
     [Fact]
     public void Upgrade_OperatorsLimits_StayAndTheDefaultsGo()
     {
-        Assert.Equal((KvLimits.None, KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs, View.Limits.RangeKeysMax));
+        Assert.Equal((KvLimits.None, KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs, View.Limits.MaxRangeKeys));
 
-        KvLimits own = new() { QuotaBytes = 1 << 30, HistoryAgeMs = 5, RangeKeysMax = 7 };
+        KvLimits own = new() { QuotaBytes = 1 << 30, HistoryAgeMs = 5, MaxRangeKeys = 7 };
         using KvStore store = Bytes.Store(own);
         Step.UpgradeTo(RulesVersion.V3).ApplyTo(store);
         Assert.Equal(own, store.Current.Limits);
@@ -107,7 +111,7 @@ public sealed class MemoryRulesTests : IDisposable
     [Fact]
     public void Lease_WithMoreThanTenThousandKeys_EndsInOneRevision()
     {
-        Apply(new GrantLeaseCommand(7, KvLease.TtlMsMax).Encode());
+        Apply(new GrantLeaseCommand(7, KvLease.MaxTtlMs).Encode());
         Fill(12_000, valueBytes: 1, PutLease.Of(7));
         Assert.Equal(View.UsedBytes, SnapshotBytes.Load(SnapshotBytes.Write(View)).Current.UsedBytes);
         long revision = View.Revision;
@@ -257,7 +261,7 @@ public sealed class MemoryRulesTests : IDisposable
     [Fact]
     public void Result_OfRulesVersion1_MayBeLongerThan2GiB()
     {
-        KvResult part = new(KvStatus.Done, 2, 0, 0, new KvItem("k"u8.ToArray(), new byte[KvCommand.ValueBytesMax], 2, 2, 1, 0));
+        KvResult part = new(KvStatus.Done, 2, 0, 0, new KvItem("k"u8.ToArray(), new byte[KvCommand.MaxValueBytes], 2, 2, 1, 0));
 
         Assert.InRange((part with { Parts = [.. Enumerable.Repeat(part, 200)] }).EncodedBytes, 3L << 30, 4L << 30);
     }

@@ -1,3 +1,5 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
@@ -27,7 +29,7 @@ public sealed class RulesVersionTests
 
         byte[] read = ReadRangeCommand.Encode(new RangeQuery(KeyRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
         byte[] delete = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("q/a")), false);
-        KvResult result = Apply(OnceCommand.Encode("key", CommandGenerators.EncodeTransaction([], [[delete, .. Enumerable.Repeat(read, reads)]], [])));
+        KvResult result = Apply(IdempotentCommand.Encode("key", CommandGenerators.EncodeTransaction([], [[delete, .. Enumerable.Repeat(read, reads)]], [])));
 
         Assert.Equal((status, status == KvStatus.Done ? 20L : 40L), (result.Status, _store.Current.KeyCount));
         Assert.InRange(result.LimitTo(KvResult.MaxBytes).EncodedBytes, 0, KvResult.MaxBytes);
@@ -36,7 +38,7 @@ public sealed class RulesVersionTests
     [Fact]
     public void Lease_LowestId_SurvivesASnapshot()
     {
-        Apply(new GrantLeaseCommand(long.MinValue, KvLease.TtlMsMax).Encode());
+        Apply(new GrantLeaseCommand(long.MinValue, KvLease.MaxTtlMs).Encode());
         Apply(new ExpireLeasesCommand(1, 1).Encode());
 
         _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
@@ -47,10 +49,10 @@ public sealed class RulesVersionTests
     [Fact]
     public void Session_HighestSequenceIsForgotten_RefusesEveryLowerOne()
     {
-        Apply(new GrantLeaseCommand(7, KvLease.TtlMsMax, true).Encode());
-        Apply(OnceCommand.Encode($"7.{long.MaxValue}", new RenewLeasesCommand([7]).Encode().Span));
+        Apply(new GrantLeaseCommand(7, KvLease.MaxTtlMs, true).Encode());
+        Apply(IdempotentCommand.Encode($"7.{long.MaxValue}", new RenewLeasesCommand([7]).Encode().Span));
 
-        KvResult late = new Step(OnceCommand.Encode("7.1", PutCommand.Encode("k"u8, "v"u8)).ToArray(), OnceCommand.RememberedMs).ApplyTo(_store);
+        KvResult late = new Step(IdempotentCommand.Encode("7.1", PutCommand.Encode("k"u8, "v"u8)).ToArray(), IdempotentCommand.RememberedMs).ApplyTo(_store);
 
         Assert.Equal(KvStatus.SessionExpired, late.Status);
     }
@@ -61,7 +63,7 @@ public sealed class RulesVersionTests
     public void Lease_WithAKeyOfSomebodyElse_IsEndedByItsMakerOnlyUnderTheFirstRules(RulesVersion rules, KvStatus status)
     {
         EnableAuth(rules);
-        Apply(Eve, new GrantLeaseCommand(7, KvLease.TtlMsMax).Encode());
+        Apply(Eve, new GrantLeaseCommand(7, KvLease.MaxTtlMs).Encode());
         Apply(Ada, new PutCommand("a"u8, "v"u8, KvCondition.None, false, PutLease.Of(7)).Encode());
 
         Assert.Equal(status, Apply(Eve, new RevokeLeaseCommand(7).Encode()).Status);
@@ -73,16 +75,16 @@ public sealed class RulesVersionTests
     public void IdempotencyKey_OfTwoAccounts_IsSharedOnlyUnderTheFirstRules(RulesVersion rules, KvStatus status)
     {
         EnableAuth(rules);
-        Apply(Eve, OnceCommand.Encode("order-1", PutCommand.Encode("b"u8, "v"u8)));
+        Apply(Eve, IdempotentCommand.Encode("order-1", PutCommand.Encode("b"u8, "v"u8)));
 
-        Assert.Equal(status, Apply(Ada, OnceCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
+        Assert.Equal(status, Apply(Ada, IdempotentCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
     }
 
     [Fact]
     public void IdempotencyKey_RepeatedAcrossTheUpgrade_IsAppliedOnce()
     {
         EnableAuth(RulesVersion.V1);
-        ReadOnlyMemory<byte> put = OnceCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8));
+        ReadOnlyMemory<byte> put = IdempotentCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8));
         long revision = Apply(Ada, put).Revision;
 
         Step.UpgradeTo(RulesVersion.V2).ApplyTo(_store);
@@ -97,13 +99,13 @@ public sealed class RulesVersionTests
         byte[] put = CommandGenerators.Encode(new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, PutLease.None));
         Apply(CommandGenerators.Root, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "historyAge"), 0)]));
         int taken = 0;
-        while (Apply(Eve, OnceCommand.Encode($"key-{taken}", put)).Status == KvStatus.Done)
+        while (Apply(Eve, IdempotentCommand.Encode($"key-{taken}", put)).Status == KvStatus.Done)
         {
             taken++;
         }
 
         Assert.InRange(taken, 8000, 8500);
-        Assert.Equal(KvStatus.Done, Apply(Ada, OnceCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
+        Assert.Equal(KvStatus.Done, Apply(Ada, IdempotentCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
     }
 
     [Theory]
@@ -173,7 +175,7 @@ public sealed class RulesVersionTests
         Apply(CommandGenerators.EnableAuth);
     }
 
-    private KvResult Apply(long account, ReadOnlyMemory<byte> command) => Apply(ActingCommand.Encode(account, command.Span));
+    private KvResult Apply(long account, ReadOnlyMemory<byte> command) => Apply(AuthorizedCommand.Encode(account, command.Span));
 
     private KvResult Apply(ReadOnlyMemory<byte> command) => new Step(command.ToArray()).ApplyTo(_store);
 }

@@ -4,10 +4,10 @@ namespace RaftStore.Mutants;
 public sealed class Hunt(string repository, HuntOptions options, TextWriter output)
 {
     /// <summary>A run that is silent for this long counts as hanging. An unchanged run takes a second or two, and much longer on a busy machine.</summary>
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromMinutes(4);
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromMinutes(4);
 
     /// <summary>Stops a mutant that allocates endlessly. An unchanged run needs a fraction of this.</summary>
-    private const string HeapBytesMax = "0x80000000"; // 2 GiB
+    private const string MaxHeapBytes = "0x80000000"; // 2 GiB
 
     private readonly Lock _gate = new();
 
@@ -98,14 +98,14 @@ public sealed class Hunt(string repository, HuntOptions options, TextWriter outp
     private Task<Watched> SimulateAsync(string? mutant, IReadOnlyList<string> seeds)
     {
         string program = Path.Combine(repository, "src/RaftStore.Simulation/bin/Mutants/net10.0/RaftStore.Simulation.dll");
-        return Watched.RunAsync(repository, mutant, HeapBytesMax, SilenceMax, [program, "--until-failure", .. seeds]);
+        return Watched.RunAsync(repository, mutant, MaxHeapBytes, MaxSilence, [program, "--until-failure", .. seeds]);
     }
 
     private Task<Watched> TestAsync(string? mutant, IReadOnlyList<NamedTest> tests)
     {
         string library = $"tests/{tests[0].Project}/bin/Mutants/net10.0/{tests[0].Project}.dll";
         string filter = string.Join('|', tests.Select(test => $"FullyQualifiedName~{test.Name}"));
-        return Watched.RunAsync(repository, mutant, HeapBytesMax, SilenceMax, ["test", library, "--logger", "console;verbosity=minimal", "--filter", filter]);
+        return Watched.RunAsync(repository, mutant, MaxHeapBytes, MaxSilence, ["test", library, "--logger", "console;verbosity=minimal", "--filter", filter]);
     }
 
     private static string Describe(Watched run)

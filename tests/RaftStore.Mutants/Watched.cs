@@ -14,10 +14,10 @@ internal sealed record Watched(int ExitCode, bool IsHanging, ulong Seed, IReadOn
 
     /// <summary>Runs <c>dotnet</c> with these arguments.</summary>
     /// <param name="mutant">The mutant to switch on; null for none.</param>
-    public static async Task<Watched> RunAsync(string directory, string? mutant, string heapBytesMax, TimeSpan silenceMax, IReadOnlyList<string> words)
+    public static async Task<Watched> RunAsync(string directory, string? mutant, string maxHeapBytes, TimeSpan maxSilence, IReadOnlyList<string> words)
     {
         ProcessStartInfo start = new("dotnet", words) { WorkingDirectory = directory, RedirectStandardOutput = true, RedirectStandardError = true };
-        start.Environment["DOTNET_GCHeapHardLimit"] = heapBytesMax;
+        start.Environment["DOTNET_GCHeapHardLimit"] = maxHeapBytes;
         start.Environment.Remove(Weaver.Variable);
         if (mutant is not null)
         {
@@ -31,7 +31,7 @@ internal sealed record Watched(int ExitCode, bool IsHanging, ulong Seed, IReadOn
         Task<string> errors = process.StandardError.ReadToEndAsync();
         try
         {
-            while (await process.StandardOutput.ReadLineAsync().WaitAsync(silenceMax) is { } line)
+            while (await process.StandardOutput.ReadLineAsync().WaitAsync(maxSilence) is { } line)
             {
                 if (line.StartsWith(SeedLine, StringComparison.Ordinal)
                     && ulong.TryParse(line[SeedLine.Length..], NumberStyles.None, CultureInfo.InvariantCulture, out ulong next))

@@ -1,4 +1,6 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests;

@@ -73,7 +73,7 @@ public sealed class NodeHangingDiskTests
     public void Write_LeadersDiskIsBusy_IsNotRefusedForLackOfALeader()
     {
         TestCluster cluster = new(1,
-            options => NodeLimitsTests.With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, UnappliedBytesMax = 4000 }));
+            options => NodeLimitsTests.With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
         ValueTask<WriteOutcome>[] writes = [.. Enumerable.Range(0, 10).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900)))];

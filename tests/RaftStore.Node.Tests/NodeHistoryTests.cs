@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests;

@@ -1,8 +1,10 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Tests;
 
@@ -11,7 +13,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_TooManyWaiters_IsRefusedAtOnce()
     {
-        TestCluster cluster = new(1, options => With(options, waitersMax: 10));
+        TestCluster cluster = new(1, options => With(options, maxWaiters: 10));
         TestNode node = cluster.RunUntilLeader();
 
         List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 12).Select(i => cluster.Write(node, $"k{i}", "v"))];
@@ -25,7 +27,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_TooManyInputBytes_IsRefusedAtOnce()
     {
-        TestCluster cluster = new(1, options => With(options, inputBytesMax: 1000));
+        TestCluster cluster = new(1, options => With(options, maxInputBytes: 1000));
         TestNode node = cluster.RunUntilLeader();
 
         ValueTask<WriteOutcome> first = cluster.Write(node, "a", new string('x', 800));
@@ -39,7 +41,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void ConfirmRead_TooManyWaiters_IsRefusedAtOnce()
     {
-        TestCluster cluster = new(3, options => With(options, waitersMax: 1));
+        TestCluster cluster = new(3, options => With(options, maxWaiters: 1));
         TestNode node = cluster.RunUntilLeader();
 
         ValueTask<RefusalReason> first = node.Replica.ConfirmReadAsync(cluster.NowMs + 1000);
@@ -53,7 +55,7 @@ public sealed class NodeLimitsTests
     public void Write_TooManyBytesUnapplied_IsRefused()
     {
         TestCluster cluster = new(3,
-            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, UnappliedBytesMax = 4000 }));
+            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
         TestNode leader = cluster.RunUntilLeader();
         IReadOnlyList<TestNode> followers = cluster.Followers;
         Assert.All(followers, follower => follower.IsDiskStalled = true);
@@ -74,7 +76,7 @@ public sealed class NodeLimitsTests
     public void Write_TooManyBytesWaitForTheLeadersDisk_IsRefused()
     {
         TestCluster cluster = new(3,
-            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, UnappliedBytesMax = 4000 }));
+            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
         int applied = 0;
@@ -95,7 +97,7 @@ public sealed class NodeLimitsTests
     public void Write_QuorumLost_UnappliedBytesStayLimited()
     {
         TestCluster cluster = new(3,
-            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, UnappliedBytesMax = 4000 }));
+            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
         TestNode alone = cluster.RunUntilLeader();
         cluster.Await(cluster.Write(alone, "before", "v"));
         cluster.Run(500);
@@ -125,7 +127,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_ForwardedToAFullLeader_IsNotApplied()
     {
-        TestCluster cluster = new(3, options => With(options, inputBytesMax: 1000));
+        TestCluster cluster = new(3, options => With(options, maxInputBytes: 1000));
         TestNode leader = cluster.RunUntilLeader();
         leader.IsPaused = true;
         List<ValueTask<WriteOutcome>> writes = [.. cluster.Followers.Select(follower => cluster.Write(follower, "a", new string('x', 800)))];
@@ -362,12 +364,12 @@ public sealed class NodeLimitsTests
 
     private static (WriteCertainty Certainty, RefusalReason Reason) Ends(WriteOutcome outcome) => (outcome.Certainty, outcome.Reason);
 
-    internal static NodeOptions With(NodeOptions options, int waitersMax = 1000, long inputBytesMax = 1 << 20, RaftOptions? raft = null) => new()
+    internal static NodeOptions With(NodeOptions options, int maxWaiters = 1000, long maxInputBytes = 1 << 20, RaftOptions? raft = null) => new()
     {
         Cluster = options.Cluster,
         Raft = raft ?? options.Raft,
         LogReserveBytes = options.LogReserveBytes,
-        WaitersMax = waitersMax,
-        InputBytesMax = inputBytesMax,
+        MaxWaiters = maxWaiters,
+        MaxInputBytes = maxInputBytes,
     };
 }

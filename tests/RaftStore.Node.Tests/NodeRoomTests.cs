@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 
@@ -234,7 +235,7 @@ public sealed class NodeRoomTests
     {
         SnapshotLogBytes = snapshotLogBytes,
         Cluster = options.Cluster,
-        Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, InflightBytesMax = 32 << 10, CatchUpBytes = 64 << 10 },
+        Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxInflightBytes = 32 << 10, CatchUpBytes = 64 << 10 },
         LogReserveBytes = options.LogReserveBytes,
     };
 

@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
-using RaftStore.Kv;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests;
 

@@ -1,6 +1,7 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Tests;
 
@@ -375,7 +376,7 @@ public sealed class NodeWriteTests
         TestCluster cluster = new(1);
 
         Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], []));
-        Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], new byte[EntryBatch.LengthBytesMax]));
+        Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], new byte[EntryBatch.MaxLengthBytes]));
     }
 
     private static void Ask(TestNode node, byte[] command) => _ = node.Replica.WriteAsync(command, 0).AsTask();

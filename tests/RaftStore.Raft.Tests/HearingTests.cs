@@ -1,3 +1,4 @@
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 
@@ -54,7 +55,7 @@ public sealed class HearingTests
     {
         foreach (Func<Driver> start in Starts())
         {
-            foreach (long ahead in (long[])[Hearing.TermsAheadMax + 1, 1L << 40, Absurd - 100])
+            foreach (long ahead in (long[])[Hearing.MaxTermsAhead + 1, 1L << 40, Absurd - 100])
             {
                 Driver node = start();
                 ExpectUnchanged(node, MessageOf(kind, Node(Member), node.Raft.Term + ahead, 0));
@@ -79,9 +80,9 @@ public sealed class HearingTests
     {
         Driver node = new Driver().Following(3, 1);
 
-        node.Step(new Heartbeat(Node(Member), node.Id, 1 + Hearing.TermsAheadMax, 0, 0, -1, 0, 0));
+        node.Step(new Heartbeat(Node(Member), node.Id, 1 + Hearing.MaxTermsAhead, 0, 0, -1, 0, 0));
 
-        Assert.Equal((1 + Hearing.TermsAheadMax, Node(Member)), (node.Raft.Term, node.Raft.Leader));
+        Assert.Equal((1 + Hearing.MaxTermsAhead, Node(Member)), (node.Raft.Term, node.Raft.Leader));
     }
 
     /// <summary>Anybody who can name one member can name them all.</summary>
@@ -113,7 +114,7 @@ public sealed class HearingTests
             node.Sync();
         }
 
-        Assert.InRange(node.Raft.Term, 2, 1 + (Hearing.TermsAheadMax / 2));
+        Assert.InRange(node.Raft.Term, 2, 1 + (Hearing.MaxTermsAhead / 2));
         Driver other = new Driver(id: 3).Following(1, 1);
         other.Step(new PreVoteResponse(node.Id, other.Id, node.Raft.Term, false));
         Assert.Equal(node.Raft.Term, other.Raft.Term);

@@ -9,13 +9,13 @@ public sealed class HeldMessagesTests
     {
         List<Message> sent = [];
         HeldMessages held = new(sent.Add);
-        int last = HeldMessages.CountMax + 10;
+        int last = HeldMessages.MaxCount + 10;
         for (int i = 1; i <= last; i++)
         {
             held.Add(new HeldMessage(new PersistToken(i), new AppendEntriesResponse(Node(2), Node(1), 1, true, i - 1, i, EntryId.Zero)));
         }
 
-        Assert.Equal(HeldMessages.CountMax, held.Count);
+        Assert.Equal(HeldMessages.MaxCount, held.Count);
         held.Persisted(new PersistToken(last), currentTerm: 1);
 
         Assert.Equal(last, Assert.IsType<AppendEntriesResponse>(sent[^1]).MatchIndex);

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
 

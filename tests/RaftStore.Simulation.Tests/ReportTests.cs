@@ -1,3 +1,6 @@
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Workload;
+
 namespace RaftStore.Simulation.Tests;
 
 public sealed class ReportTests : IDisposable

@@ -1,4 +1,8 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
@@ -7,7 +11,7 @@ public sealed class DataDirectoryTests
     private const string Root = "data/n2";
     private const string IdentityPath = "data/n2/identity.json";
 
-    internal static NodeIdentity Identity(FormationState state = FormationState.Formed) => new(
+    internal static NodeIdentity Identity(BootstrapPhase state = BootstrapPhase.Formed) => new(
         new ClusterId(0x0123456789ABCDEF), new NodeId(2), "n2", state,
         new Configuration([new Member(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401"), new Member(new NodeId(2), "n2", "127.0.0.1:7502", "")]));
 
@@ -34,7 +38,7 @@ public sealed class DataDirectoryTests
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {
             Assert.Null(directory.Identity);
-            directory.WriteIdentity(Identity(FormationState.Forming));
+            directory.WriteIdentity(Identity(BootstrapPhase.Forming));
             directory.WriteIdentity(Identity());
         }
 
@@ -52,7 +56,7 @@ public sealed class DataDirectoryTests
         Member[] voters = [new(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
             new(new NodeId(2), "n2", "127.0.0.1:7502", "")];
         Member self = new(new NodeId(4), "n2", "127.0.0.1:7502", "") { Instance = 77, PromotesItself = true, Replaces = new NodeId(2) };
-        NodeIdentity joined = new(new ClusterId(7), self.Id, self.Name, FormationState.Formed,
+        NodeIdentity joined = new(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Formed,
             new Configuration(voters, [], [self], new NodeId(9)))
         { Instance = 77 };
 
@@ -158,7 +162,7 @@ public sealed class DataDirectoryTests
     public void Identity_Huge_RefusedWithoutReading()
     {
         CrashingFileSystem disk = Formed();
-        disk.SetContent(IdentityPath, new byte[IdentityFile.LengthBytesMax + 1]);
+        disk.SetContent(IdentityPath, new byte[IdentityFile.MaxLengthBytes + 1]);
 
         Assert.Contains("but can have at most", Refused(disk).Message, StringComparison.Ordinal);
     }
@@ -179,10 +183,10 @@ public sealed class DataDirectoryTests
     {
         CrashingFileSystem disk = new();
         using DataDirectory directory = DataDirectory.Open(disk, Root);
-        directory.WriteIdentity(Identity(FormationState.Forming));
+        directory.WriteIdentity(Identity(BootstrapPhase.Forming));
         WalDirectoryOf(disk, new ClusterId(9));
         NodeIdentity other = Identity() with { Cluster = new ClusterId(77) };
-        directory.WriteIdentity(other with { State = FormationState.Forming });
+        directory.WriteIdentity(other with { State = BootstrapPhase.Forming });
         directory.WriteIdentity(other);
 
         using WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, other.Cluster, LogDriver.Small, default, out RecoveredLog recovered);
@@ -198,14 +202,14 @@ public sealed class DataDirectoryTests
             for (int seed = 0; seed < 4; seed++)
             {
                 CrashingFileSystem disk = new() { CrashAt = step };
-                FormationState? written = null;
+                BootstrapPhase? written = null;
                 try
                 {
                     using DataDirectory directory = DataDirectory.Open(disk, Root);
-                    directory.WriteIdentity(Identity(FormationState.Forming));
-                    written = FormationState.Forming;
+                    directory.WriteIdentity(Identity(BootstrapPhase.Forming));
+                    written = BootstrapPhase.Forming;
                     directory.WriteIdentity(Identity());
-                    written = FormationState.Formed;
+                    written = BootstrapPhase.Formed;
                 }
                 catch (CrashException)
                 {
@@ -214,8 +218,8 @@ public sealed class DataDirectoryTests
 
                 disk.PowerCut(new Random(seed));
                 using DataDirectory reopened = DataDirectory.Open(disk, Root);
-                FormationState? found = reopened.Identity?.State;
-                Assert.True(found == written || found == (written is null ? FormationState.Forming : FormationState.Formed),
+                BootstrapPhase? found = reopened.Identity?.State;
+                Assert.True(found == written || found == (written is null ? BootstrapPhase.Forming : BootstrapPhase.Formed),
                     $"step {step}: {found} after {written}");
                 reopened.WriteIdentity(Identity());
                 using WriteAheadLog log = WriteAheadLog.Open(disk, reopened.WalPath, Identity().Cluster, LogDriver.Small, default, out _);

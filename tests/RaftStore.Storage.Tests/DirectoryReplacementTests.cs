@@ -1,4 +1,6 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 

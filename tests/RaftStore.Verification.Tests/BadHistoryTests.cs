@@ -175,11 +175,11 @@ public sealed class BadHistoryTests
     public void Search_OutOfSteps_GivesUp()
     {
         Operation[] history = [.. Enumerable.Range(0, 10).Select(i => Put(i, "k", $"v{i}", 0, 100)), Get(1, "k", "v3", 101, 102), Get(1, "k", "v4", 103, 104)];
-        CheckResult result = LinearizabilityChecker.Check(history, new CheckOptions { StepsMax = 5 });
+        CheckResult result = LinearizabilityChecker.Check(history, new CheckOptions { MaxSteps = 5 });
         Assert.Equal(Verdict.GaveUp, result.Verdict);
         Assert.Equal(["k"], result.KeysGivenUp);
         Assert.Empty(result.Violations);
         Assert.Equal(Verdict.NotLinearizable, LinearizabilityChecker.Check(history).Verdict);
-        Assert.Equal(Verdict.GaveUp, LinearizabilityChecker.Check(history, new CheckOptions { MemoryBytesMax = 1 }).Verdict);
+        Assert.Equal(Verdict.GaveUp, LinearizabilityChecker.Check(history, new CheckOptions { MaxMemoryBytes = 1 }).Verdict);
     }
 }

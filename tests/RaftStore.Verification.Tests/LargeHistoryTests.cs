@@ -20,7 +20,7 @@ public sealed class LargeHistoryTests(ITestOutputHelper output)
             Delete(3, "k", 6, 905, revision: 7),
             .. Enumerable.Range(0, 40).Select(i => Get(10 + i, "k", null, 10 + i, 500 + i, revision: 900, at: 5)),
         ];
-        CheckOptions options = new() { StepsMax = 100_000 };
+        CheckOptions options = new() { MaxSteps = 100_000 };
         Assert.Equal(Verdict.Linearizable, LinearizabilityChecker.Check(history, options).Verdict);
 
         // The wrong answer comes last, so the checker has to try every possible order of the operations before it.

@@ -23,7 +23,7 @@ public sealed class TwinTests
             SimulatedLoad load = new(3, keys, 4 + random.Next(4), 300, tellsRevisions, RevisionStep: 16)
             {
                 HasRanges = tellsRevisions,
-                LatencyMax = 4
+                MaxLatency = 4
                 + random.Next(8)
             };
             List<Operation> history = SimulatedStore.Draw(load, random);

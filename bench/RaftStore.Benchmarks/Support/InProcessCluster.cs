@@ -1,8 +1,12 @@
 using System.Diagnostics;
-using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Benchmarks.Support;
 
@@ -26,7 +30,7 @@ internal sealed class InProcessCluster : IDisposable
             (IFileSystem files, string root) = disk(i);
             DataDirectory directory = DataDirectory.Open(files, root);
             var id = new NodeId((uint)(i + 1));
-            var identity = new NodeIdentity(cluster, id, $"n{i + 1}", FormationState.Formed, founders);
+            var identity = new NodeIdentity(cluster, id, $"n{i + 1}", BootstrapPhase.Formed, founders);
             directory.WriteIdentity(identity);
             RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions(), NodeClock.SystemMs, Microseconds);
             var options = new NodeOptions { Cluster = cluster, Raft = new RaftOptions { Id = id, Seed = (ulong)(i + 1) } };

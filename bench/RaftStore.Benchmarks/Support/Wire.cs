@@ -1,5 +1,5 @@
 using RaftStore.Node;
-using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Benchmarks.Support;
 

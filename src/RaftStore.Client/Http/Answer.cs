@@ -61,9 +61,9 @@ internal sealed class Answer
         _ => Status is >= 300 and < 500 ? Outcome.NotApplied : Outcome.Unknown,
     };
 
-    public static async Task<Answer> ReadAsync(HttpResponseMessage response, Call call, Uri endpoint, long bytesMax, CancellationToken cancellationToken)
+    public static async Task<Answer> ReadAsync(HttpResponseMessage response, Call call, Uri endpoint, long maxBytes, CancellationToken cancellationToken)
     {
-        await response.Content.LoadIntoBufferAsync(bytesMax, cancellationToken);
+        await response.Content.LoadIntoBufferAsync(maxBytes, cancellationToken);
         byte[] body = await response.Content.ReadAsByteArrayAsync(cancellationToken);
         string? asked = response.RequestMessage?.Headers.TryGetValues(ClusterHeader, out IEnumerable<string>? ids) == true ? ids.First() : null;
         return new Answer(call.IsWrite, asked, (int)response.StatusCode, response.Headers, body, endpoint);

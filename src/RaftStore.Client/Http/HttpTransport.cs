@@ -9,13 +9,13 @@ namespace RaftStore.Client.Http;
 internal sealed class HttpTransport : IDisposable
 {
     private readonly HttpMessageInvoker _http;
-    private readonly int _answerBytesMax;
+    private readonly int _maxAnswerBytes;
     private readonly AuthenticationHeaderValue? _authorization;
     private volatile string? _clusterId;
 
     public HttpTransport(RaftStoreClientOptions options)
     {
-        _answerBytesMax = options.AnswerBytesMax;
+        _maxAnswerBytes = options.MaxAnswerBytes;
         _clusterId = options.ClusterId;
         _authorization = options.Authorization;
         var handler = new SocketsHttpHandler
@@ -71,7 +71,7 @@ internal sealed class HttpTransport : IDisposable
         try
         {
             using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken);
-            Answer answer = await Answer.ReadAsync(response, call, endpoint, _answerBytesMax, cancellationToken);
+            Answer answer = await Answer.ReadAsync(response, call, endpoint, _maxAnswerBytes, cancellationToken);
             answer.Took = Stopwatch.GetElapsedTime(startedAt);
             return new Attempt(answer);
         }
@@ -95,7 +95,7 @@ internal sealed class HttpTransport : IDisposable
                 return (response, default);
             }
 
-            Answer answer = await Answer.ReadAsync(response, call, endpoint, _answerBytesMax, cancellationToken);
+            Answer answer = await Answer.ReadAsync(response, call, endpoint, _maxAnswerBytes, cancellationToken);
             response.Dispose();
             return (null, new Attempt(answer));
         }

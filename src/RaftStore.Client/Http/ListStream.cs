@@ -92,7 +92,7 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
             .AddFlag("reverse", options.Reverse)
             .Add(new ReadOptions { Consistency = options.Consistency, Revision = _revision, MinRevision = _count == 0 ? 0 : _revision!.Value });
         long? left = options.Limit - _count;
-        return (left <= ListOptions.PageSizeMax ? target.Add("limit", left.Value.ToString(CultureInfo.InvariantCulture)) : target).ToString();
+        return (left <= ListOptions.MaxPageSize ? target.Add("limit", left.Value.ToString(CultureInfo.InvariantCulture)) : target).ToString();
     }
 
     /// <returns>No text at the end of the body, or if the connection is broken.</returns>

@@ -1,9 +1,9 @@
 namespace RaftStore.Client.Http;
 
 /// <summary>The growing pauses between retries, with jitter so that many clients do not return at once.</summary>
-internal sealed class Pauses(TimeSpan first, int growthMax)
+internal sealed class Pauses(TimeSpan first, int maxGrowth)
 {
-    private readonly TimeSpan _longest = first * growthMax;
+    private readonly TimeSpan _longest = first * maxGrowth;
     private TimeSpan _next = first;
 
     /// <summary>The next pause: 50 to 100 % of the current length, which then doubles up to the limit.</summary>

@@ -8,7 +8,7 @@ namespace RaftStore.Client.Http;
 internal sealed class RequestRunner : IDisposable
 {
     /// <summary>How far the pause between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
-    private const int RetryDelayGrowthMax = 16;
+    private const int MaxRetryDelayGrowth = 16;
 
     private readonly RaftStoreClientOptions _options;
     private readonly EndpointSet _endpoints;
@@ -60,9 +60,9 @@ internal sealed class RequestRunner : IDisposable
     public IAsyncEnumerable<ListPage> ListAsync(KeyRange range, ListOptions options, CancellationToken cancellationToken) =>
         new ListStream(_options, _cluster, _endpoints, range, options).RunAsync(cancellationToken);
 
-    /// <summary>Reads a watch; see <see cref="WatchRun"/>.</summary>
+    /// <summary>Reads a watch; see <see cref="Watcher"/>.</summary>
     public IAsyncEnumerable<WatchUpdate> WatchAsync(string target, long? from, CancellationToken cancellationToken) =>
-        new WatchRun(_options, _cluster, _endpoints, target).RunAsync(from, cancellationToken);
+        new Watcher(_options, _cluster, _endpoints, target).RunAsync(from, cancellationToken);
 
     /// <summary>Whether a retry is useless or unsafe.</summary>
     internal static bool IsFinal(Call call, Answer answer) => call.MustNotRepeat
@@ -75,7 +75,7 @@ internal sealed class RequestRunner : IDisposable
         var rounds = new Rounds(endpoints.All.Length, endpoints.First(call.PrefersLeader));
         var race = new Race();
         var failure = new FailureLog();
-        var pauses = new Pauses(_options.RetryDelay, RetryDelayGrowthMax);
+        var pauses = new Pauses(_options.RetryDelay, MaxRetryDelayGrowth);
         int unreachableRounds = 0;
         int hinted = -1;
 
@@ -88,7 +88,7 @@ internal sealed class RequestRunner : IDisposable
                 throw failure.OutOfTime(call);
             }
 
-            TimeSpan patience = call.MustNotRepeat ? Timeout.InfiniteTimeSpan : _options.ReadPatience;
+            TimeSpan patience = call.MustNotRepeat ? Timeout.InfiniteTimeSpan : _options.HedgingDelay;
             if (isPause)
             {
                 unreachableRounds = race.IsEmpty && failure.NobodyReachedThisRound ? unreachableRounds + 1 : 0;

@@ -4,7 +4,7 @@ namespace RaftStore.Client.Http;
 internal sealed class StreamStart(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints)
 {
     /// <summary>How far the pause between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
-    private const int RetryDelayGrowthMax = 16;
+    private const int MaxRetryDelayGrowth = 16;
 
     private readonly FailureLog _failure = new();
 
@@ -18,7 +18,7 @@ internal sealed class StreamStart(RaftStoreClientOptions options, ClusterPin clu
     {
         using var total = CancellationTokenSource.CreateLinkedTokenSource(user);
         total.CancelAfter(options.Timeout);
-        var pauses = new Pauses(options.RetryDelay, RetryDelayGrowthMax);
+        var pauses = new Pauses(options.RetryDelay, MaxRetryDelayGrowth);
         for (int unreachableRounds = 0; unreachableRounds < options.UnreachableRounds;)
         {
             _failure.BeginRound();
@@ -55,7 +55,7 @@ internal sealed class StreamStart(RaftStoreClientOptions options, ClusterPin clu
         if (endpoints.All.Length > 1)
         {
             // A node that hangs must not use up the time for the others.
-            patience.CancelAfter(options.ReadPatience);
+            patience.CancelAfter(options.HedgingDelay);
         }
 
         (HttpResponseMessage? response, Attempt attempt) = await cluster.BeginAsync(endpoint, call, patience.Token);

@@ -1,4 +1,4 @@
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Auth;
 
 /// <summary>A view was asked for a key that its reader may not read. Nothing about the key has been looked up.</summary>
 public sealed class AccessDeniedException(bool isKnown)

@@ -1,7 +1,6 @@
 using System.Buffers;
-using RaftStore.Kv.Auth;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Auth;
 
 /// <summary>Somebody with rights: a user, or a machine with a token.</summary>
 /// <param name="Name">Its name.</param>

@@ -1,20 +1,19 @@
 using System.Buffers;
-using RaftStore.Kv.Auth;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Auth;
 
 /// <summary>A role, a user or a token, as the cluster stores it.</summary>
 /// <param name="Name">Its name; see <see cref="IsName"/>.</param>
 public abstract record AuthRecord(string Name)
 {
     /// <summary>The longest name, in UTF-16 code units.</summary>
-    public const int NameLengthMax = 1024;
+    public const int MaxNameLength = 1024;
 
     /// <summary>The longest plain name; see <see cref="IsPlainName"/>.</summary>
     public const int MaxPlainNameLength = 64;
 
     /// <summary>The longest record, in bytes.</summary>
-    public const int BytesMax = 64 << 10;
+    public const int MaxBytes = 64 << 10;
 
     /// <summary>Tells a role, a user and a token with the same name apart.</summary>
     internal abstract AuthKind Kind { get; }
@@ -32,7 +31,7 @@ public abstract record AuthRecord(string Name)
     internal virtual bool NeedsV4 => !IsPlainName(Name);
 
     /// <summary>True if this can be a name.</summary>
-    public static bool IsName(string text) => text.Length is >= 1 and <= NameLengthMax;
+    public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
 
     /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4 there are no others.</summary>
     public static bool IsPlainName(string text) =>
@@ -60,7 +59,7 @@ public abstract record AuthRecord(string Name)
             AuthKind.User or AuthKind.Token => AuthAccount.Read(name, kind == (long)AuthKind.Token, ref source),
             _ => null,
         };
-        return source.IsAtEnd && IsName(name) && record.Length <= BytesMax ? read : null;
+        return source.IsAtEnd && IsName(name) && record.Length <= MaxBytes ? read : null;
     }
 
     private protected abstract void WriteRest(IBufferWriter<byte> target);

@@ -1,13 +1,12 @@
 using System.Buffers;
-using RaftStore.Kv.Auth;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Auth;
 
 /// <summary>A role: rights that several accounts can have.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Permissions">Which keys it opens.</param>
 /// <param name="Admin">What it allows with the cluster.</param>
-public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissions, AdminRights Admin) : AuthRecord(Name)
+public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissions, AdminPermissions Admin) : AuthRecord(Name)
 {
     /// <summary>The role that may do everything. It always exists, whatever its record says.</summary>
     public const string Root = "root";
@@ -18,7 +17,7 @@ public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissi
     {
         long admin = source.ReadNumber();
         KeyPermission[] permissions = new KeyPermission[source.ReadCount()];
-        bool isKnown = (admin & ~(long)AdminRights.All) == 0;
+        bool isKnown = (admin & ~(long)AdminPermissions.All) == 0;
         for (int i = 0; i < permissions.Length; i++)
         {
             long access = source.ReadNumber();
@@ -29,7 +28,7 @@ public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissi
             isKnown &= access is > 0 and <= (long)(KeyAccess.Read | KeyAccess.Write) && (hasEnd || end.Length == 0);
         }
 
-        return isKnown ? new AuthRole(name, permissions, (AdminRights)admin) : null;
+        return isKnown ? new AuthRole(name, permissions, (AdminPermissions)admin) : null;
     }
 
     private protected override void WriteRest(IBufferWriter<byte> target)

@@ -1,4 +1,4 @@
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Auth;
 
 /// <summary>What somebody may do with keys.</summary>
 [Flags]

@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Takes a lock, or a place in its queue.</summary>
 /// <param name="Name">The lock's name.</param>
@@ -30,7 +30,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
     : ICommand<AcquireLockCommand>, IKvCommand
 {
     /// <summary>Maximum number of claims on one lock.</summary>
-    public const int ClaimsMax = 10_000;
+    public const int MaxClaims = 10_000;
 
     private const int HeaderBytes = 28;
     private const byte WaitsFlag = 1;
@@ -79,7 +79,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
     }
 
     /// <remarks>Asking again as a claim's owner gives its lease a new time to live, which decides when the lease's keys are deleted.</remarks>
-    bool ICommand<AcquireLockCommand>.IsAllowed(AccountRights rights, KvState? state) => LockName.IsAllowed(Name, rights)
+    bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockName.IsAllowed(Name, rights)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, rights));
 
     KvResult ICommand<AcquireLockCommand>.Apply(AppliedEntry entry)
@@ -99,7 +99,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
         }
 
         bool isFree = queue.Claims.IsEmpty;
-        if (!isFree && (!Waits || queue.Claims.Count >= ClaimsMax))
+        if (!isFree && (!Waits || queue.Claims.Count >= MaxClaims))
         {
             return entry.Unchanged(KvStatus.LockHeld) with { Previous = LockName.Describe(queue.Holder) };
         }
@@ -112,7 +112,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
         // The queue is in the order of the leases, whatever ids clients have taken for theirs.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
-        if (!state.HasRoomFor(added.StoredBytes + LeasesView.StoredBytesOfOne))
+        if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesOfOne))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
         }

@@ -1,4 +1,5 @@
 using System.Collections;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
@@ -20,7 +21,7 @@ internal sealed class AppliedEntry(KvState state)
 
     /// <summary>True once a transaction has found room for everything it puts. Without this, its own deletions could make a later put fail, because each
     /// leaves a tombstone with the key, which counts towards the quota.</summary>
-    internal bool HasCheckedRoom { get; set; }
+    internal bool HasCheckedQuota { get; set; }
 
     /// <summary>How much of its ranges the result may still hold.</summary>
     internal InlineBudget Inline { get; set; }
@@ -29,7 +30,7 @@ internal sealed class AppliedEntry(KvState state)
     internal IndexNode? LikelyLeaf { get; set; }
 
     /// <summary>What whoever asked for the entry may do.</summary>
-    internal AccountRights Rights { get; private set; } = AccountRights.Everything;
+    internal AccountPermissions Rights { get; private set; } = AccountPermissions.Everything;
 
     /// <summary>Says who asked for the entry.</summary>
     internal void ActFor(long account)
@@ -43,7 +44,7 @@ internal sealed class AppliedEntry(KvState state)
     {
         state.BeginEntry(index, clusterTimeMs);
         IsOpen = true;
-        HasCheckedRoom = false;
+        HasCheckedQuota = false;
         Inline = state.Rules >= RulesVersion.V3 ? InlineBudget.Default : InlineBudget.Unlimited;
         ActFor(0);
         Result = Unchanged(KvStatus.Done);
@@ -83,18 +84,18 @@ internal sealed class AppliedEntry(KvState state)
     internal void GoOnWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
-    /// <param name="versionsMax">Maximum number of versions to change; on return, how many of them are left.</param>
+    /// <param name="maxVersions">Maximum number of versions to change; on return, how many of them are left.</param>
     /// <returns>True if no work is left.</returns>
-    internal bool GoOn(ref int versionsMax)
+    internal bool GoOn(ref int maxVersions)
     {
         while (_rest.TryPeek(out IEnumerator? rest))
         {
-            if (versionsMax == 0)
+            if (maxVersions == 0)
             {
                 return false;
             }
 
-            versionsMax--;
+            maxVersions--;
             if (!rest.MoveNext())
             {
                 KvInvariant.Check(_rest.Pop() == rest, "a command ended with work left to do");

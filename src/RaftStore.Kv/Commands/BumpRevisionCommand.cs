@@ -1,7 +1,7 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Raises the store's revision and compacts all history, so that no revision of another store can be taken for one of this store. Builds from
 /// before <see cref="RulesVersion.V2"/> cannot read it.</summary>
@@ -45,7 +45,7 @@ public readonly record struct BumpRevisionCommand(long Revision) : ICommand<Bump
         return command.Revision is > 0 and <= MaxRevision ? null : FormattableString.Invariant($"a bump names revision {command.Revision}");
     }
 
-    bool ICommand<BumpRevisionCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.Admin.HasFlag(AdminRights.Settings);
+    bool ICommand<BumpRevisionCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Settings);
 
     KvResult ICommand<BumpRevisionCommand>.Apply(AppliedEntry entry)
     {

@@ -1,10 +1,9 @@
 using System.Buffers;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Changes users, roles and tokens, all at once. Whoever proposes it has decided on the basis of one revision of <see cref="Tables.AuthView"/>. If
 /// there is a newer one, the condition fails, and they must decide again.</summary>
@@ -109,7 +108,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
         return null;
     }
 
-    bool ICommand<ChangeAuthCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.Admin.HasFlag(AdminRights.Auth);
+    bool ICommand<ChangeAuthCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Auth);
 
     KvResult ICommand<ChangeAuthCommand>.Apply(AppliedEntry entry)
     {

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
@@ -27,7 +28,7 @@ internal abstract class CommandKind
     internal abstract int Layer { get; }
 
     /// <summary>Whether somebody may ask for a command that has passed <see cref="Check"/>; see <see cref="ICommand{TSelf}.IsAllowed"/>.</summary>
-    internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountRights rights, KvState? state);
+    internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions rights, KvState? state);
 
     /// <summary>Returns what is wrong with a command, or null.</summary>
     internal abstract string? Check(ReadOnlySpan<byte> bytes);
@@ -56,7 +57,7 @@ internal sealed class CommandKind<TCommand> : CommandKind
 
     internal override int Layer => TCommand.Layer;
 
-    internal override bool IsAllowed(ReadOnlySpan<byte> bytes, AccountRights rights, KvState? state) =>
+    internal override bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions rights, KvState? state) =>
         rights.IsEverything || (TCommand.Read(bytes, out TCommand command) is null && command.IsAllowed(rights, state));
 
     internal override string? Check(ReadOnlySpan<byte> bytes) => TCommand.Check(bytes);

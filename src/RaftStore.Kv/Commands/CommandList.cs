@@ -22,10 +22,10 @@ internal static class CommandList
         new CommandKind<LeaveLockCommand>(),
         new CommandKind<ReleaseLockCommand>(),
         new CommandKind<FencedCommand>(),
-        new CommandKind<OnceCommand>(),
+        new CommandKind<IdempotentCommand>(),
         new CommandKind<ChangeAuthCommand>(),
         new CommandKind<LoginCommand>(),
-        new CommandKind<ActingCommand>(),
+        new CommandKind<AuthorizedCommand>(),
         new CommandKind<UpgradeRulesCommand>(),
         new CommandKind<BumpRevisionCommand>(),
     ]);

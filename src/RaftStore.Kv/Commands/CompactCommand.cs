@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Makes a revision the oldest readable one.</summary>
 /// <remarks>
@@ -64,7 +64,7 @@ public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
         return command.Revision < 0 ? FormattableString.Invariant($"a compaction names revision {command.Revision}") : null;
     }
 
-    bool ICommand<CompactCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.Admin.HasFlag(AdminRights.Settings);
+    bool ICommand<CompactCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Settings);
 
     KvResult ICommand<CompactCommand>.Apply(AppliedEntry entry)
     {

@@ -1,8 +1,8 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Deletes one key.</summary>
 /// <remarks>
@@ -86,7 +86,7 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
 
     static bool ICommand<DeleteCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & CommandLayout.WantsPreviousFlag) != 0;
 
-    bool ICommand<DeleteCommand>.IsAllowed(AccountRights rights, KvState? state) =>
+    bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
         rights.MayWrite(Key) && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || rights.MayRead(Key));
 
     KvResult ICommand<DeleteCommand>.Apply(AppliedEntry entry)

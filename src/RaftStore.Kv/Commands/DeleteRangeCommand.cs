@@ -1,12 +1,13 @@
 using System.Buffers.Binary;
 using System.Collections;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
-/// <summary>Deletes all keys of a range in one revision, or none if there are more than <see cref="KvLimits.RangeKeysMax"/>.</summary>
+/// <summary>Deletes all keys of a range in one revision, or none if there are more than <see cref="KvLimits.MaxRangeKeys"/>.</summary>
 /// <remarks>If the previous items are wanted, the result has a part for each, or a <see cref="KvResult.Deferred"/>.
 /// <code>
 ///  0  kind 3, format 1, flags (bit 0: the range has an end, bit 1: the previous items are wanted in the result), 0
@@ -49,7 +50,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     static bool ICommand<DeleteRangeCommand>.IsOperation => true;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => Start.Length <= KvCommand.KeyBytesMax && End.Length <= KvCommand.KeyBytesMax;
+    public bool HasValidKeys => Start.Length <= KvCommand.MaxKeyBytes && End.Length <= KvCommand.MaxKeyBytes;
 
     /// <inheritdoc/>
     public int ValueBytes => 0;
@@ -101,7 +102,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         return null;
     }
 
-    bool ICommand<DeleteRangeCommand>.IsAllowed(AccountRights rights, KvState? state) =>
+    bool ICommand<DeleteRangeCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
         rights.MayWrite(Range) && (!WantsPrevious || rights.MayRead(Range));
 
     KvResult ICommand<DeleteRangeCommand>.Apply(AppliedEntry entry)
@@ -111,7 +112,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         long count = state.Versions.Count(range, ChangeId.Latest);
 
         // A transaction has checked the keys from before it. It may have put more since.
-        if (!entry.HasCheckedRoom && count > state.Limits.RangeKeysMax)
+        if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
         }
@@ -122,7 +123,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         }
 
         if (WantsPrevious && state.Rules < RulesVersion.V3
-            && new RangeCursor(state.Versions, new RangeQuery(range), ChangeId.Latest).MeasureResult(KvCommand.ResultBytesMax) > KvCommand.ResultBytesMax)
+            && new RangeCursor(state.Versions, new RangeQuery(range), ChangeId.Latest).MeasureResult(KvCommand.MaxResultBytes) > KvCommand.MaxResultBytes)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
         }
@@ -135,8 +136,8 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
 
     private byte[] ToBytes()
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(Start.Length, KvCommand.KeyBytesMax);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(End.Length, KvCommand.KeyBytesMax);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(Start.Length, KvCommand.MaxKeyBytes);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(End.Length, KvCommand.MaxKeyBytes);
         byte[] command = new byte[HeaderBytes + Start.Length + End.Length];
         CommandLayout.WriteStart(command, Kind, (byte)((HasEnd ? HasEndFlag : 0) | (WantsPrevious ? WantsPreviousFlag : 0)));
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(StartBytesAt), Start.Length);

@@ -1,15 +1,15 @@
 using System.Collections;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Ends the leases whose time is over, and deletes their keys in one revision. It also forgets old results. Only the leader's own job proposes
 /// it.</summary>
 /// <param name="Term">The leader's term. The first such command of a term ends nothing: it extends all leases, because nobody could renew while there
 /// was no leader. So an earlier leader, back after a pause, can end nothing either.</param>
-/// <param name="Work">After this many leases and keys it ends no further lease; from 1 to <see cref="WorkMax"/>.</param>
+/// <param name="Work">After this many leases and keys it ends no further lease; from 1 to <see cref="MaxWork"/>.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 11, format 1, flags 0, 0
@@ -18,10 +18,10 @@ namespace RaftStore.Kv;
 /// 16  i64  the work; left out if it is the most
 /// </code>
 /// </remarks>
-public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.WorkMax) : ICommand<ExpireLeasesCommand>, IKvCommand
+public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork) : ICommand<ExpireLeasesCommand>, IKvCommand
 {
     /// <summary>The most work of one entry: a few milliseconds, during which other writes wait.</summary>
-    public const int WorkMax = 1000;
+    public const int MaxWork = 1000;
 
     private const int WorkAt = 16;
 
@@ -36,7 +36,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     public int ValueBytes => 0;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => Work == WorkMax ? CommandLayout.EncodeNumbers(11, Term) : CommandLayout.EncodeNumbers(11, Term, Work);
+    public ReadOnlyMemory<byte> Encode() => Work == MaxWork ? CommandLayout.EncodeNumbers(11, Term) : CommandLayout.EncodeNumbers(11, Term, Work);
 
     static bool ICommand<ExpireLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
@@ -51,17 +51,17 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
             return error;
         }
 
-        command = new ExpireLeasesCommand(CommandLayout.NumberAt(bytes, 0), hasWork ? CommandLayout.NumberAt(bytes, 1) : WorkMax);
+        command = new ExpireLeasesCommand(CommandLayout.NumberAt(bytes, 0), hasWork ? CommandLayout.NumberAt(bytes, 1) : MaxWork);
         return command.Term <= 0 ? "leases cannot expire in term 0"
-            : hasWork && command.Work is < 1 or >= WorkMax ? "an expiry of leases has too little or too much work" : null;
+            : hasWork && command.Work is < 1 or >= MaxWork ? "an expiry of leases has too little or too much work" : null;
     }
 
-    bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountRights rights, KvState? state) => true;
+    bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountPermissions rights, KvState? state) => true;
 
     KvResult ICommand<ExpireLeasesCommand>.Apply(AppliedEntry entry)
     {
         KvState state = entry.State;
-        state.Results.ForgetUpTo(state.ClusterTimeMs - OnceCommand.RememberedMs, WorkMax);
+        state.Results.ForgetUpTo(state.ClusterTimeMs - IdempotentCommand.RememberedMs, MaxWork);
         if (state.Leases.Term == Term)
         {
             state.SortEvents();

@@ -1,9 +1,10 @@
-using RaftStore.Kv.State;
 using System.Buffers.Binary;
 using System.Text;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Carries out another command, but only if somebody still holds a lock with this token. So a holder that was paused, and lost the lock without
 /// noticing, cannot write any more.</summary>
@@ -67,7 +68,7 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
         return CommandWrapping.CheckInner(bytes[0], inner) ?? (command.Token > 0 ? null : "a fence has no token");
     }
 
-    bool ICommand<FencedCommand>.IsAllowed(AccountRights rights, KvState? state) =>
+    bool ICommand<FencedCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
         LockName.IsAllowed(Name, rights) && (state is not null || CommandList.Find(Inner)!.IsAllowed(Inner, rights, state));
 
     KvResult ICommand<FencedCommand>.Apply(AppliedEntry entry)

@@ -1,8 +1,8 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Creates a lease.</summary>
 /// <param name="Id">The lease's id; 0 if the store is to choose one.</param>
@@ -53,7 +53,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
             : FormattableString.Invariant($"a lease cannot have a time to live of {command.TtlMs} ms");
     }
 
-    bool ICommand<GrantLeaseCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.IsKnown;
+    bool ICommand<GrantLeaseCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.IsKnown;
 
     KvResult ICommand<GrantLeaseCommand>.Apply(AppliedEntry entry)
     {
@@ -68,7 +68,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        return state.HasRoomFor(LeasesView.StoredBytesOfOne)
+        return state.HasCapacityFor(LeasesView.StoredBytesOfOne)
             ? entry.Unchanged(KvStatus.Done) with { Lease = Grant(state, Id, TtlMs, isOfOneKey: false, IsSession) }
             : entry.Unchanged(KvStatus.QuotaReached);
     }

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
@@ -37,7 +38,7 @@ internal interface ICommand<TSelf>
     /// occur.</summary>
     /// <param name="rights">What they may do. Only called if something is forbidden for them.</param>
     /// <param name="state">The state that it would change. Null before it is in the log: then a command that depends on the state is allowed.</param>
-    bool IsAllowed(AccountRights rights, KvState? state);
+    bool IsAllowed(AccountPermissions rights, KvState? state);
 
     /// <summary>Carries out the command, or refuses it before anything has changed.</summary>
     /// <remarks>A command that touches many keys leaves them to <see cref="AppliedEntry.GoOnWith"/>.</remarks>

@@ -1,6 +1,7 @@
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>How much of its ranges one result may hold itself. Every node computes the result, and it may be forwarded or remembered. So a larger range is only
 /// named (<see cref="KvResult.Deferred"/>), and the node that responds reads it from its own history.</summary>

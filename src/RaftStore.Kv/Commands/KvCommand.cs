@@ -1,30 +1,30 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Transactions;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Limits and checks for encoded commands of any kind. Each kind has a type of its own that encodes it, such as <see cref="PutCommand"/> and
 /// <see cref="DeleteCommand"/>.</summary>
 public static class KvCommand
 {
     /// <summary>The longest key, in bytes.</summary>
-    public const int KeyBytesMax = Mvcc.KeyVersion.MaxKeyBytes;
+    public const int MaxKeyBytes = Mvcc.KeyVersion.MaxKeyBytes;
 
     /// <summary>The longest key before rules version 4, in bytes.</summary>
-    internal const int KeyBytesMaxBeforeV4 = 4096;
+    internal const int MaxKeyBytesBeforeV4 = 4096;
 
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
-    public const int ValueBytesMax = 16 << 20;
+    public const int MaxValueBytes = 16 << 20;
 
     /// <summary>The most keys of one range delete, transaction or lease before rules version 3.</summary>
-    public const int RangeKeysMax = 10_000;
+    public const int MaxRangeKeys = 10_000;
 
     /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that
     /// another node waits for must fit into one frame, with room for the results of <see cref="KvTransaction.MaxPlainTotal"/> operations.</summary>
-    public const int ResultBytesMax = ValueBytesMax + (16 << 10);
+    public const int MaxResultBytes = MaxValueBytes + (16 << 10);
 
     /// <summary>True if a key can have this many bytes. The cluster's settings may allow less.</summary>
-    public static bool IsKeyLength(int bytes) => bytes is > 0 and <= KeyBytesMax;
+    public static bool IsKeyLength(int bytes) => bytes is > 0 and <= MaxKeyBytes;
 
     /// <summary>Returns what is wrong with a command.</summary>
     /// <returns>Null if <see cref="KvStore.Apply"/> can carry it out.</returns>
@@ -40,13 +40,13 @@ public static class KvCommand
     /// <param name="command">Has passed <see cref="Check"/>, and contains no other command.</param>
     public static RulesVersion RulesFor(ReadOnlySpan<byte> command) =>
         (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
-        || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > KeyBytesMaxBeforeV4)
+        || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > MaxKeyBytesBeforeV4)
         || (CommandLayout.TryRead(command, out ChangeAuthCommand auth) && auth.NeedsV4)
             ? RulesVersion.V4 : RulesVersion.V1;
 
     /// <summary>Whether somebody may ask for a command that has passed <see cref="Check"/>, as far as can be told without the state that it will
     /// meet.</summary>
-    public static bool IsAllowed(ReadOnlySpan<byte> command, AccountRights rights) => CommandList.Find(command)!.IsAllowed(command, rights, state: null);
+    public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions rights) => CommandList.Find(command)!.IsAllowed(command, rights, state: null);
 
     /// <summary>One line for operators, such as <c>Put jobs/7</c>: the command's kind and its first keys, percent-encoded. Never a value.</summary>
     public static string Describe(ReadOnlySpan<byte> command)
@@ -56,11 +56,11 @@ public static class KvCommand
             return command.IsEmpty ? "NoOp" : $"Unknown: {error}";
         }
 
-        command = CommandLayout.TryRead(command, out ActingCommand acting) ? acting.Inner : command;
-        command = CommandLayout.TryRead(command, out OnceCommand once) ? once.Inner : command;
+        command = CommandLayout.TryRead(command, out AuthorizedCommand acting) ? acting.Inner : command;
+        command = CommandLayout.TryRead(command, out IdempotentCommand once) ? once.Inner : command;
         command = CommandLayout.TryRead(command, out FencedCommand fenced) ? fenced.Inner : command;
         List<KeyRange> ranges = [];
-        IsAllowed(command, AccountRights.Everything.Telling((range, _) => ranges.Add(range)));
+        IsAllowed(command, AccountPermissions.Everything.Telling((range, _) => ranges.Add(range)));
         string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
         return string.Join(' ', [CommandList.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]);
 

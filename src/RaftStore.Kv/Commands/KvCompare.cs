@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>What a comparison looks at. A key that does not exist has 0 for each number, and no value.</summary>
 public enum KvCompareTarget : byte

@@ -1,6 +1,6 @@
 using RaftStore.Kv.Mvcc;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>The condition of a write, checked when its entry is applied.</summary>
 public enum KvConditionKind : byte

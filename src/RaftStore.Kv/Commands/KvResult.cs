@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
+using RaftStore.Kv.Transactions;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>How a command ended.</summary>
 public enum KvStatus : byte
@@ -13,7 +15,7 @@ public enum KvStatus : byte
     /// <summary>Its condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is what the key holds.</summary>
     ConditionFailed = 1,
 
-    /// <summary>It touches more than <see cref="KvLimits.RangeKeysMax"/> keys, or needs too much memory at once; nothing changed.</summary>
+    /// <summary>It touches more than <see cref="KvLimits.MaxRangeKeys"/> keys, or needs too much memory at once; nothing changed.</summary>
     RangeTooLarge = 2,
 
     /// <summary>The store's quota is reached; nothing changed.</summary>
@@ -38,7 +40,7 @@ public enum KvStatus : byte
     /// <summary>The lease already exists; nothing changed.</summary>
     LeaseExists = 9,
 
-    /// <summary>The lease already has <see cref="KvLease.KeysMax"/> keys; nothing changed.</summary>
+    /// <summary>The lease already has <see cref="KvLease.MaxKeys"/> keys; nothing changed.</summary>
     LeaseFull = 10,
 
     /// <summary>Somebody else holds the lock; nothing changed. <see cref="KvResult.Previous"/> describes the holder: its value is the owner.</summary>
@@ -112,10 +114,10 @@ public readonly record struct LeaseTerms(long Id, long TtlMs);
 public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
 {
     /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. A longer one is not forwarded.</summary>
-    public const int MaxBytes = KvCommand.ResultBytesMax + ((KvTransaction.MaxPlainTotal + 1) * HeaderBytes);
+    public const int MaxBytes = KvCommand.MaxResultBytes + ((KvTransaction.MaxPlainTotal + 1) * HeaderBytes);
 
     /// <summary>How deeply parts may be nested: 128 transactions, a read in the last one, and its items.</summary>
-    internal const int DepthMax = 130;
+    internal const int MaxDepth = 130;
 
     /// <summary>Bytes that a result with an item takes in addition to the key and the value.</summary>
     internal const int ItemBytes = HeaderBytes + ItemHeaderBytes;
@@ -213,7 +215,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
     /// <summary>Decodes a result; the items' memory is copied.</summary>
     /// <returns>False if the bytes are not a result.</returns>
-    public static bool TryRead(ReadOnlySpan<byte> source, out KvResult result) => TryRead(ref source, DepthMax, out result) && source.IsEmpty;
+    public static bool TryRead(ReadOnlySpan<byte> source, out KvResult result) => TryRead(ref source, MaxDepth, out result) && source.IsEmpty;
 
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
@@ -279,7 +281,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         int length = source.Length < DeferredHeaderBytes ? 0 : BinaryPrimitives.ReadInt32LittleEndian(source[4..]);
         if (length < CommandLayout.StartBytes || length > source.Length - DeferredHeaderBytes
             || !CommandLayout.TryRead(source.Slice(DeferredHeaderBytes, length), out ReadRangeCommand read)
-            || read.Query.Range.Start.Length > KvCommand.KeyBytesMax || read.Query.Range.End?.Length > KvCommand.KeyBytesMax + 1)
+            || read.Query.Range.Start.Length > KvCommand.MaxKeyBytes || read.Query.Range.End?.Length > KvCommand.MaxKeyBytes + 1)
         {
             return null;
         }

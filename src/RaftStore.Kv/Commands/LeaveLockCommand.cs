@@ -1,7 +1,8 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Ends a claim that a request no longer needs, unless a later request needs it.</summary>
 /// <param name="Lease">The claim's lease.</param>
@@ -45,7 +46,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
         return CommandLayout.NumberAt(bytes, 2) is 0 or 1 ? null : "a request leaves a lock in an unknown way";
     }
 
-    bool ICommand<LeaveLockCommand>.IsAllowed(AccountRights rights, KvState? state) =>
+    bool ICommand<LeaveLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
         rights.IsKnown && (state?.Locks.Find(Lease) is not { } claim || LockName.IsAllowed(claim.Name, rights));
 
     KvResult ICommand<LeaveLockCommand>.Apply(AppliedEntry entry)

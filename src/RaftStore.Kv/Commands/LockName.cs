@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
@@ -15,7 +17,7 @@ internal static class LockName
         name = "";
         rest = default;
         long length = command.Length < headerBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(command[4..]);
-        if (length is 0 or > LockClaim.TextBytesMax || length > command.Length - headerBytes || command[3] != 0)
+        if (length is 0 or > LockClaim.MaxTextBytes || length > command.Length - headerBytes || command[3] != 0)
         {
             return false;
         }
@@ -27,7 +29,7 @@ internal static class LockName
     }
 
     /// <summary>Whether somebody may take or give back a lock: whoever may write the key with the lock's name.</summary>
-    internal static bool IsAllowed(string name, AccountRights rights) => rights.MayWrite(Encoding.UTF8.GetBytes(name));
+    internal static bool IsAllowed(string name, AccountPermissions rights) => rights.MayWrite(Encoding.UTF8.GetBytes(name));
 
     /// <summary>The holder of a lock as an item of a result: the lock's name, and the owner as the value.</summary>
     internal static KvItem Describe(LockClaim holder) =>

@@ -1,8 +1,8 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Remembers a login. A node proposes it for the cluster, after it has checked the password.</summary>
 /// <param name="Login">The login.</param>
@@ -52,7 +52,7 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
     }
 
     /// <remarks>Only the cluster itself, which is not asked.</remarks>
-    bool ICommand<LoginCommand>.IsAllowed(AccountRights rights, KvState? state) => false;
+    bool ICommand<LoginCommand>.IsAllowed(AccountPermissions rights, KvState? state) => false;
 
     KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)
     {

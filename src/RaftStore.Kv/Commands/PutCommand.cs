@@ -1,10 +1,10 @@
 using System.Buffers.Binary;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Sets the value of a key.</summary>
 /// <remarks>
@@ -122,7 +122,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     {
         CommandLayout.CheckKey(key);
         ArgumentOutOfRangeException.ThrowIfNegative(valueBytes);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(valueBytes, KvCommand.ValueBytesMax);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(valueBytes, KvCommand.MaxValueBytes);
         int length = RoomBytes(key.Length, lease);
         if (target.Length < length)
         {
@@ -182,7 +182,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     static bool ICommand<PutCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
 
-    bool ICommand<PutCommand>.IsAllowed(AccountRights rights, KvState? state)
+    bool ICommand<PutCommand>.IsAllowed(AccountPermissions rights, KvState? state)
     {
         bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None
             || ((KeepsValue || Lease.Kind == PutLeaseKind.Kept) && state is { Rules: < RulesVersion.V4 });
@@ -192,7 +192,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     KvResult ICommand<PutCommand>.Apply(AppliedEntry entry)
     {
         KvState state = entry.State;
-        if (Key.Length > state.Limits.KeyBytesMax || Value.Length > state.Limits.ValueBytesMax)
+        if (Key.Length > state.Limits.MaxKeyBytes || Value.Length > state.Limits.MaxValueBytes)
         {
             return entry.Unchanged(KvStatus.TooLarge);
         }
@@ -208,12 +208,12 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(status);
         }
 
-        if (!entry.HasCheckedRoom && !state.HasRoomFor(StoredBytes(was), GrowthBytes(was)))
+        if (!entry.HasCheckedQuota && !state.HasCapacityFor(StoredBytes(was), GrowthBytes(was)))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
         }
 
-        if (!entry.HasCheckedRoom && !state.Leases.Allow(state.Limits, state.Account, Lease.More(state.Leases, state.Account, was)))
+        if (!entry.HasCheckedQuota && !state.Leases.Allow(state.Limits, state.Account, Lease.More(state.Leases, state.Account, was)))
         {
             return entry.Unchanged(KvStatus.TooManyLeases);
         }

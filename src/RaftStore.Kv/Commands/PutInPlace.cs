@@ -1,4 +1,4 @@
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>A put whose value is in a buffer with free space in front of it for the rest of the command. Encoding fills in that space, so the value is not
 /// copied.</summary>

@@ -1,8 +1,9 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>The lease of a key that is put: none, the one that it has, an existing one, or a new one for this key alone.</summary>
 public readonly record struct PutLease
@@ -52,7 +53,7 @@ public readonly record struct PutLease
     internal bool IsMove(VersionedKey was) => Kind == PutLeaseKind.Existing && was.Live?.Stamp.Lease != Number;
 
     /// <summary>Whether somebody may give a key this lease: only if they may renew it, because the new key would keep others from that.</summary>
-    internal bool IsAllowed(AccountRights rights, KvState state) =>
+    internal bool IsAllowed(AccountPermissions rights, KvState state) =>
         Kind != PutLeaseKind.Existing || state.MayControlLease(Number, rights);
 
     /// <summary>Whether the key can have this lease.</summary>
@@ -67,7 +68,7 @@ public readonly record struct PutLease
         return state.Leases.Find(Number) switch
         {
             null or { IsOfOneKey: true } => KvStatus.LeaseNotFound,
-            { KeySet.Count: >= KvLease.KeysMax } when state.Rules < RulesVersion.V3 => KvStatus.LeaseFull,
+            { KeySet.Count: >= KvLease.MaxKeys } when state.Rules < RulesVersion.V3 => KvStatus.LeaseFull,
             _ => KvStatus.Done,
         };
     }

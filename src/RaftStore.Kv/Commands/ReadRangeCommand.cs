@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Reads the keys of a range, inside a transaction: it sees the writes before it, unless it reads an older revision.</summary>
 /// <remarks>Its result has a part for each item. Its number of deleted keys is the number of keys in the range, and its version is 1 if the limit left out
@@ -48,8 +48,8 @@ internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
     {
         ReadOnlySpan<byte> start = query.Range.Start.Span;
         ReadOnlySpan<byte> end = query.Range.End is { } last ? last.Span : [];
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(start.Length, KvCommand.KeyBytesMax);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(end.Length, KvCommand.KeyBytesMax + 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(start.Length, KvCommand.MaxKeyBytes);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(end.Length, KvCommand.MaxKeyBytes + 1);
         byte[] command = new byte[HeaderBytes + start.Length + end.Length];
         int flags = (query.Range.End is null ? 0 : HasEndFlag) | (query.KeysOnly ? KeysOnlyFlag : 0) | (query.CountOnly ? CountOnlyFlag : 0)
             | (query.IsDescending ? DescendingFlag : 0) | ((int)query.Order << OrderShift);
@@ -107,7 +107,7 @@ internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
         return null;
     }
 
-    bool ICommand<ReadRangeCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.MayRead(Query.Range);
+    bool ICommand<ReadRangeCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.MayRead(Query.Range);
 
     KvResult ICommand<ReadRangeCommand>.Apply(AppliedEntry entry) => entry.Read(Query);
 

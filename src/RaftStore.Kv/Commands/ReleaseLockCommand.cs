@@ -1,9 +1,10 @@
 using System.Buffers.Binary;
 using System.Text;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Gives a lock to the next in its queue, and deletes the keys of the holder's lease.</summary>
 /// <param name="Name">The lock's name.</param>
@@ -55,7 +56,7 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
         return command.Token > 0 ? null : "a release has no token";
     }
 
-    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountRights rights, KvState? state) => LockName.IsAllowed(Name, rights)
+    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockName.IsAllowed(Name, rights)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name)?.Holder is not { } holder || holder.Token != Token
             || state.MayControlLease(holder.Lease, rights));
 

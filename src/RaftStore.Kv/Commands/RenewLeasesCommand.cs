@@ -1,10 +1,10 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Renews leases. Its result has a part for each, in the same order.</summary>
-/// <param name="Ids">The leases' ids, from 1 to <see cref="CountMax"/> of them.</param>
+/// <param name="Ids">The leases' ids, from 1 to <see cref="MaxCount"/> of them.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 9, format 1, flags 0, 0
@@ -15,7 +15,7 @@ namespace RaftStore.Kv;
 public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLeasesCommand>, IKvCommand
 {
     /// <summary>Maximum number of leases in one command: renewing them takes a few milliseconds.</summary>
-    public const int CountMax = 1000;
+    public const int MaxCount = 1000;
 
     static byte ICommand<RenewLeasesCommand>.Kind => 9;
 
@@ -34,9 +34,9 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
     {
         int count = (bytes.Length / sizeof(long)) - 1;
         command = default;
-        if (count is < 1 or > CountMax)
+        if (count is < 1 or > MaxCount)
         {
-            return FormattableString.Invariant($"a command of {bytes.Length} bytes renews no lease, or more than {CountMax}");
+            return FormattableString.Invariant($"a command of {bytes.Length} bytes renews no lease, or more than {MaxCount}");
         }
 
         if (CommandLayout.CheckNumbers(bytes, count) is { } error)
@@ -54,7 +54,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
         return null;
     }
 
-    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountRights rights, KvState? state)
+    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountPermissions rights, KvState? state)
         => rights.IsKnown && (state is not { Rules: >= RulesVersion.V2 } || Ids.All(id => state.MayControlLease(id, rights)));
 
     KvResult ICommand<RenewLeasesCommand>.Apply(AppliedEntry entry)

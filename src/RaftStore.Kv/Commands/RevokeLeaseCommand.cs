@@ -1,9 +1,10 @@
 using System.Collections;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Ends a lease now, and deletes its keys in one revision.</summary>
 /// <param name="Id">The lease's id.</param>
@@ -43,7 +44,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         return null;
     }
 
-    bool ICommand<RevokeLeaseCommand>.IsAllowed(AccountRights rights, KvState? state) =>
+    bool ICommand<RevokeLeaseCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
         rights.IsKnown && (state is null || state.MayControlLease(Id, rights)
             || (state.Rules < RulesVersion.V2 && state.Leases.Find(Id)!.IsOwnedBy(state.Account)));
 

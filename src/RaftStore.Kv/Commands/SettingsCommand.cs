@@ -1,8 +1,8 @@
-using RaftStore.Kv.State;
 using System.Buffers.Binary;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.State;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Changes one or more of the cluster's settings atomically. It creates no revision and takes effect with the next entry. If the new limits are
 /// exceeded, by history for example, the excess is dropped in the usual slices.</summary>
@@ -78,7 +78,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
 
     /// <remarks>The leader proposes an automatic setting without an account. No API passes one on.</remarks>
-    bool ICommand<SettingsCommand>.IsAllowed(AccountRights rights, KvState? state) => rights.Admin.HasFlag(AdminRights.Settings)
+    bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 
     KvResult ICommand<SettingsCommand>.Apply(AppliedEntry entry)

@@ -1,7 +1,7 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Raises the <see cref="RulesVersion"/> for all later entries. The leader proposes it once every member supports that version.</summary>
 /// <param name="Version">Above <see cref="RulesVersion.V1"/>. A version that is not above the one in force changes nothing.</param>
@@ -49,7 +49,7 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
         return null;
     }
 
-    bool ICommand<UpgradeRulesCommand>.IsAllowed(AccountRights rights, KvState? state) => true;
+    bool ICommand<UpgradeRulesCommand>.IsAllowed(AccountPermissions rights, KvState? state) => true;
 
     KvResult ICommand<UpgradeRulesCommand>.Apply(AppliedEntry entry)
     {

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using RaftStore.Kv.Memory;
+using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.Mvcc;
 

@@ -1,10 +1,12 @@
 using System.Buffers;
 using System.Globalization;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Transactions;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Reads;
 
 /// <summary>Looks at a change in the store's memory, like an <see cref="ItemVisitor"/>.</summary>
 /// <returns>False to stop before this change.</returns>

@@ -1,7 +1,8 @@
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Reads;
 
 /// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. One thread at a time.</summary>
 /// <remarks>Every method throws <see cref="RevisionCompactedException"/> if versions that it needs are gone.</remarks>
@@ -33,7 +34,7 @@ public sealed class RangeCursor
     public bool More { get; private set; }
 
     /// <summary>Keys to leave out; null for none.</summary>
-    internal KeyUnion? Except { get; init; }
+    internal RangeSet? Except { get; init; }
 
     private bool IsSorted => Query.Order != ItemOrder.Key && !Query.CountOnly;
 

@@ -1,4 +1,4 @@
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Reads;
 
 /// <summary>Who reads, which decides how long a <see cref="KvReader"/> may keep compacted versions in memory.</summary>
 public enum ReaderKind

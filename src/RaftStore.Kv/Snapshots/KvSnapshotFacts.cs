@@ -1,4 +1,4 @@
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Snapshots;
 
 /// <summary>The contents of a state machine snapshot.</summary>
 /// <param name="Revision">The store's revision.</param>

@@ -1,10 +1,11 @@
 using System.Buffers.Binary;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Snapshots;
 
 /// <summary>Builds a store from the blocks that <see cref="KvReader.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. One thread at
 /// a time.</summary>
@@ -16,8 +17,8 @@ public sealed class KvSnapshotLoader
     private readonly bool _checksOnly;
 
     // The current key, followed by its current value.
-    private byte[] _keyAndValue = new byte[2 * KvCommand.KeyBytesMax];
-    private readonly byte[] _lastKey = new byte[KvCommand.KeyBytesMax];
+    private byte[] _keyAndValue = new byte[2 * KvCommand.MaxKeyBytes];
+    private readonly byte[] _lastKey = new byte[KvCommand.MaxKeyBytes];
     private int _lastKeyBytes;
     private VersionTotals _totals;
 
@@ -185,7 +186,7 @@ public sealed class KvSnapshotLoader
     private void TakeRecordHeader()
     {
         uint recordBytes = BinaryPrimitives.ReadUInt32LittleEndian(_numbers);
-        if (recordBytes > TableView.RecordBytesMax)
+        if (recordBytes > TableView.MaxRecordBytes)
         {
             throw Refusal($"The snapshot holds a record of {recordBytes} bytes.");
         }
@@ -208,7 +209,7 @@ public sealed class KvSnapshotLoader
     {
         uint keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(_numbers);
         _versionsLeft = BinaryPrimitives.ReadUInt32LittleEndian(_numbers.AsSpan(4));
-        if (keyBytes is 0 or > KvCommand.KeyBytesMax || _versionsLeft == 0)
+        if (keyBytes is 0 or > KvCommand.MaxKeyBytes || _versionsLeft == 0)
         {
             throw Refusal($"The snapshot holds a key of {keyBytes} bytes with {_versionsLeft} versions.");
         }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
@@ -176,7 +177,7 @@ internal static class SnapshotFormat
             Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]));
         uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]);
         bool tombstone = stamp.Version == 0;
-        bool sane = claimedBytes <= KvCommand.ValueBytesMax
+        bool sane = claimedBytes <= KvCommand.MaxValueBytes
             && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }
             && (tombstone ? stamp.CreateRevision == 0 && claimedBytes == 0 : stamp.CreateRevision > 0 && stamp.CreateRevision <= stamp.ModRevision);
         if (!sane)

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
-#pragma warning disable RS0030 // Nothing of System.IO may be used here; this namespace below it hashes bytes in memory.
 using System.IO.Hashing;
+#pragma warning disable RS0030 // Nothing of System.IO may be used here; this namespace below it hashes bytes in memory.
 
 namespace RaftStore.Kv.State;
 

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Tables;
@@ -67,7 +68,7 @@ internal sealed class KvState
         _rules = Tables.Get<RulesTable>();
         Leases = Tables.Get<LeaseTable>();
         Locks = Tables.Get<LockTable>();
-        Results = Tables.Get<ResultTable>();
+        Results = Tables.Get<IdempotencyTable>();
         Auth = Tables.Get<AuthTable>();
         _settings.Limits = limits;
     }
@@ -85,7 +86,7 @@ internal sealed class KvState
     internal LockTable Locks { get; }
 
     /// <summary>The results of commands with an idempotency key.</summary>
-    internal ResultTable Results { get; }
+    internal IdempotencyTable Results { get; }
 
     /// <summary>Who may do what.</summary>
     internal AuthTable Auth { get; }
@@ -136,7 +137,7 @@ internal sealed class KvState
     internal long SnapshotBytes
         => _totals.StoredBytes + (_totals.Keys * SnapshotFormat.KeyHeaderBytes) + (_totals.Versions * SnapshotFormat.VersionHeaderBytes) + Tables.StoredBytes;
 
-    /// <summary>The cost of the versions that are not live, as <see cref="KvLimits.HistoryBytesMax"/> counts it.</summary>
+    /// <summary>The cost of the versions that are not live, as <see cref="KvLimits.MaxHistoryBytes"/> counts it.</summary>
     internal long HistoryBytes => IsV3 ? _totals.HistoryCost : _totals.HistoryCostBeforeV3;
 
     /// <summary>What counts towards the quota: keys and values, history and tables.</summary>
@@ -154,7 +155,7 @@ internal sealed class KvState
     /// <summary>What must happen before history gets shorter.</summary>
     internal HistoryWait HistoryWait => OldestEvent is not { } oldest ? HistoryWait.Nothing
         : MayDrop(oldest) ? HistoryWait.Entries
-        : Revision - oldest.ModRevision >= Limits.HistoryRevisionsMin && Limits.HistoryAgeMs != KvLimits.None ? HistoryWait.Time
+        : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None ? HistoryWait.Time
         : HistoryWait.Nothing;
 
     /// <summary>Cluster time until the oldest event is old enough to drop, in milliseconds; 0 if it already is, or if there is none.</summary>
@@ -167,12 +168,12 @@ internal sealed class KvState
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
     /// <summary>True if history takes more than its share of the quota, or more than the live data leaves.</summary>
-    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.HistoryBytesMax);
+    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="bytes">What it stores.</param>
     /// <param name="growthBytes">By how much it raises <see cref="LiveBytes"/>, if that differs since rules version 3.</param>
-    internal bool HasRoomFor(long bytes, long? growthBytes = null)
+    internal bool HasCapacityFor(long bytes, long? growthBytes = null)
     {
         if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
         {
@@ -185,7 +186,7 @@ internal sealed class KvState
     }
 
     /// <summary>Whether the entry's sender may renew or end a lease, with its keys and its lock. True if there is no such lease.</summary>
-    internal bool MayControlLease(long id, AccountRights rights)
+    internal bool MayControlLease(long id, AccountPermissions rights)
         => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, rights, Locks.Find(id)?.Name);
 
     /// <summary>Starts an entry.</summary>
@@ -258,9 +259,9 @@ internal sealed class KvState
     }
 
     /// <summary>Ends an entry, after it has dropped its share of history.</summary>
-    /// <param name="eventsMax">Maximum number of events to drop in this call.</param>
+    /// <param name="maxEvents">Maximum number of events to drop in this call.</param>
     /// <returns>False if there is more to drop: the entry has not ended.</returns>
-    internal bool TryEndEntry(int eventsMax)
+    internal bool TryEndEntry(int maxEvents)
     {
         Versions.EndUnsorted();
 
@@ -268,7 +269,7 @@ internal sealed class KvState
         while (OldestEvent is { } oldest
             && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsV3 && IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
         {
-            if (eventsMax-- == 0)
+            if (maxEvents-- == 0)
             {
                 return false;
             }
@@ -342,8 +343,8 @@ internal sealed class KvState
     private bool MayDrop(in KeyVersion oldest) =>
         oldest.ModRevision <= CompactedRevision
         || (IsV3 && IsHistoryTooLarge)
-        || (Revision - oldest.ModRevision >= Limits.HistoryRevisionsMin
-            && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.HistoryBytesMax));
+        || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
+            && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.MaxHistoryBytes));
 
     // The event's own revision has just become the dropped one.
     private void DropWhatEnded(in KeyVersion version)

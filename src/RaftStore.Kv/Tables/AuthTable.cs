@@ -87,7 +87,7 @@ internal sealed class AuthTable : Table
 public sealed class AuthView : TableView
 {
     /// <summary>Maximum number of users, roles and tokens together.</summary>
-    public const int RecordsMax = 10_000;
+    public const int MaxRecords = 10_000;
 
     private readonly Lazy<ImmutableSortedDictionary<long, Holder>> _byNumber;
     private readonly Lazy<ImmutableSortedDictionary<string, AuthAccount>> _bySecret;
@@ -147,8 +147,8 @@ public sealed class AuthView : TableView
 
     /// <summary>What an account may do now.</summary>
     /// <param name="number">Its number. One that does not exist has no rights.</param>
-    public AccountRights RightsOf(long number) => !IsEnabled || number == AuthAccount.ClusterNumber
-        ? AccountRights.Everything : _byNumber.Value.GetValueOrDefault(number)?.Rights ?? AccountRights.Nobody;
+    public AccountPermissions RightsOf(long number) => !IsEnabled || number == AuthAccount.ClusterNumber
+        ? AccountPermissions.Everything : _byNumber.Value.GetValueOrDefault(number)?.Rights ?? AccountPermissions.Nobody;
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {
@@ -170,11 +170,11 @@ public sealed class AuthView : TableView
     /// <summary>An account, with its rights once somebody has asked for them.</summary>
     private sealed class Holder(AuthAccount account, AuthView view)
     {
-        private AccountRights? _rights;
+        private AccountPermissions? _rights;
 
         internal AuthAccount Account => account;
 
-        internal AccountRights Rights => _rights ??= AccountRights.Of([.. account.Roles.Select(name =>
-            name == AuthRole.Root ? new AuthRole(name, [], AdminRights.All) : view.FindRole(name)).OfType<AuthRole>()]);
+        internal AccountPermissions Rights => _rights ??= AccountPermissions.Of([.. account.Roles.Select(name =>
+            name == AuthRole.Root ? new AuthRole(name, [], AdminPermissions.All) : view.FindRole(name)).OfType<AuthRole>()]);
     }
 }

@@ -1,7 +1,7 @@
-using RaftStore.Kv.Tables;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Tables;
 
 /// <summary>A lease: a promise that its keys exist for at least <see cref="TtlMs"/> after each renewal. When it ends, they are deleted together.</summary>
 /// <param name="Id">Identifies it; not 0. Those that the store chooses are above 0.</param>
@@ -11,13 +11,13 @@ namespace RaftStore.Kv;
 public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKey)
 {
     /// <summary>The shortest time to live, in milliseconds. Below it, an election could end a lease that its holder renews in time.</summary>
-    public const long TtlMsMin = 1000;
+    public const long MinTtlMs = 1000;
 
     /// <summary>The longest time to live, in milliseconds, as in etcd: 285 years.</summary>
-    public const long TtlMsMax = 9_000_000_000_000;
+    public const long MaxTtlMs = 9_000_000_000_000;
 
     /// <summary>Maximum number of keys of one lease before rules version 3.</summary>
-    public const int KeysMax = KvCommand.RangeKeysMax;
+    public const int MaxKeys = KvCommand.MaxRangeKeys;
 
     /// <summary>Its keys, in byte order.</summary>
     public IReadOnlyCollection<byte[]> Keys => KeySet;
@@ -52,12 +52,12 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     internal long PlaceMs { get; init; }
 
     /// <summary>True if a lease can have this time to live.</summary>
-    public static bool IsTtl(long ttlMs) => ttlMs is >= TtlMsMin and <= TtlMsMax;
+    public static bool IsTtl(long ttlMs) => ttlMs is >= MinTtlMs and <= MaxTtlMs;
 
     /// <summary>Whether somebody may renew or end it, or attach a key. They must be allowed to take the lock, and to write all the keys. A session is only
     /// for its owner and root.</summary>
     /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
-    public bool MayBeControlledBy(long account, AccountRights rights, string? lockName)
+    public bool MayBeControlledBy(long account, AccountPermissions rights, string? lockName)
     {
         if ((IsSession && !IsOwnedBy(account) && !rights.IsEverything) || (lockName is not null && !LockName.IsAllowed(lockName, rights)))
         {

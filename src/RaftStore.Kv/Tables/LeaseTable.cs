@@ -45,7 +45,7 @@ internal sealed class LeaseTable : Table
 
     /// <summary>Whether an account may have that many more leases.</summary>
     internal bool Allow(KvLimits limits, long account, int more = 1) =>
-        limits.ClientLeasesMax == 0 || more == 0 || _countOf.GetValueOrDefault(account) + more <= limits.ClientLeasesMax;
+        limits.MaxClientLeases == 0 || more == 0 || _countOf.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
 
     /// <summary>The first unused id, starting with this one.</summary>
     internal long FreeIdFrom(long id)

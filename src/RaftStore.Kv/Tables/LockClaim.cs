@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Text;
 using RaftStore.Kv.Snapshots;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Tables;
 
 /// <summary>Somebody who holds a lock or waits for it.</summary>
 /// <param name="Name">The lock's name.</param>
@@ -24,7 +24,7 @@ namespace RaftStore.Kv;
 public sealed record LockClaim(string Name, string Owner, long Lease, long Ticket, long Token)
 {
     /// <summary>The longest name, and the longest owner, in bytes of UTF-8.</summary>
-    public const int TextBytesMax = 1024;
+    public const int MaxTextBytes = 1024;
 
     private const int HeaderBytes = 28;
 
@@ -35,7 +35,7 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
     public static bool IsName(string text) => text.Length > 0 && !text.Contains('\0', StringComparison.Ordinal) && IsOwner(text);
 
     /// <summary>True if this can be an owner.</summary>
-    public static bool IsOwner(string text) => text.Length <= TextBytesMax && Encoding.UTF8.GetByteCount(text) <= TextBytesMax;
+    public static bool IsOwner(string text) => text.Length <= MaxTextBytes && Encoding.UTF8.GetByteCount(text) <= MaxTextBytes;
 
     internal byte[] ToRecord()
     {

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tables;
@@ -19,7 +20,7 @@ public readonly record struct Login(UInt128 Hash, long Account, long SecretRevis
 internal sealed class LoginTable : Table
 {
     /// <summary>Maximum number of logins of one user. A further one ends that which would end first.</summary>
-    internal const int CountMax = 1000;
+    internal const int MaxCount = 1000;
 
     private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
     private readonly SortedDictionary<long, SortedSet<(long ExpiresMs, UInt128 Hash)>> _byAccount = [];
@@ -59,7 +60,7 @@ internal sealed class LoginTable : Table
             Remove(same);
         }
 
-        if (_byAccount.TryGetValue(login.Account, out SortedSet<(long ExpiresMs, UInt128 Hash)>? own) && own.Count == CountMax)
+        if (_byAccount.TryGetValue(login.Account, out SortedSet<(long ExpiresMs, UInt128 Hash)>? own) && own.Count == MaxCount)
         {
             Remove(_logins[own.Min.Hash]);
         }

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Tables;
 
 /// <summary>An idempotency key that belongs to a session: <c>SESSION.SEQUENCE</c>, both whole numbers above 0. Its write is carried out once or not at all,
 /// however late a repetition arrives: once the result is forgotten, or the session has ended, the key is refused.</summary>

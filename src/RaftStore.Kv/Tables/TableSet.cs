@@ -17,7 +17,7 @@ internal sealed class TableSet
             new SettingsTable(),
             leases,
             new LockTable(),
-            new ResultTable(leases),
+            new IdempotencyTable(leases),
             new AuthTable(),
             new LoginTable(),
             new RulesTable(),

@@ -1,3 +1,5 @@
+using RaftStore.Kv.Commands;
+
 namespace RaftStore.Kv.Tables;
 
 /// <summary>A table as of one applied index. Immutable: any thread can read it for as long as it holds it.
@@ -9,7 +11,7 @@ public abstract class TableView
     }
 
     /// <summary>The longest record: the longest result of a command, and some data about it.</summary>
-    internal const int RecordBytesMax = KvCommand.ResultBytesMax + (1 << 20);
+    internal const int MaxRecordBytes = KvCommand.MaxResultBytes + (1 << 20);
 
     /// <summary>Identifies the table in snapshots and in the state hash; never reused for another one.</summary>
     internal abstract uint Id { get; }

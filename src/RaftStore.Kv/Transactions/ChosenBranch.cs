@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Runtime.CompilerServices;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Transactions;

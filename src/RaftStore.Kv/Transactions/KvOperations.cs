@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
+using RaftStore.Kv.Commands;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Transactions;
 
 /// <summary>The operations of one branch of a transaction, in order. Each sees what those before it wrote.</summary>
 public sealed class KvOperations
@@ -34,7 +35,7 @@ public sealed class KvOperations
     /// <summary>Adds a read. A range of one key is <see cref="KeyRange.Only"/>.</summary>
     public void Read(RangeQuery query)
     {
-        if (query.Range.Start.Length <= KvCommand.KeyBytesMax && (query.Range.End?.Length ?? 0) <= KvCommand.KeyBytesMax + 1)
+        if (query.Range.Start.Length <= KvCommand.MaxKeyBytes && (query.Range.End?.Length ?? 0) <= KvCommand.MaxKeyBytes + 1)
         {
             _commands.Add(ReadRangeCommand.Encode(query));
         }
@@ -73,7 +74,7 @@ public sealed class KvOperations
         where TCommand : IKvCommand, allows ref struct
     {
         ValueBytes = Math.Max(ValueBytes, command.ValueBytes);
-        if (!command.HasValidKeys || command.ValueBytes > KvCommand.ValueBytesMax)
+        if (!command.HasValidKeys || command.ValueBytes > KvCommand.MaxValueBytes)
         {
             HasValidKeys &= command.HasValidKeys;
             return;

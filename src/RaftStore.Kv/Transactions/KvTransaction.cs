@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Transactions;
+using RaftStore.Kv.Reads;
 
-namespace RaftStore.Kv;
+namespace RaftStore.Kv.Transactions;
 
 /// <summary>Comparisons, and two lists of operations: one is carried out if all comparisons hold, the other if not. Everything happens in one revision, or
 /// nothing does.</summary>
@@ -25,7 +25,7 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     public const int MaxPlainTotal = 512;
 
     /// <summary>The most comparisons, and the most operations in each branch. As in etcd, a nested transaction may have what its parent leaves.</summary>
-    public const int OperationsMax = 128;
+    public const int MaxOperations = 128;
 
     internal const byte Kind = 7;
 
@@ -34,7 +34,7 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <inheritdoc/>
     public bool HasValidKeys => success.HasValidKeys && failure.HasValidKeys && compares.All(
         compare => (KvCommand.IsKeyLength(compare.Key.Length) || (compare.Range is not null && compare.Key.IsEmpty))
-            && (compare.Range?.End?.Length ?? 0) <= KvCommand.KeyBytesMax);
+            && (compare.Range?.End?.Length ?? 0) <= KvCommand.MaxKeyBytes);
 
     /// <inheritdoc/>
     public int ValueBytes => Math.Max(success.ValueBytes, failure.ValueBytes);

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
@@ -34,7 +35,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         return error;
     }
 
-    bool ICommand<TransactionCommand>.IsAllowed(AccountRights rights, KvState? state) => _plan.IsAllowed(rights, state);
+    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions rights, KvState? state) => _plan.IsAllowed(rights, state);
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
@@ -82,7 +83,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
             yield break;
         }
 
-        (entry.HasCheckedRoom, entry.Inline) = (true, cost.Inline);
+        (entry.HasCheckedQuota, entry.Inline) = (true, cost.Inline);
         state.SortEvents();
         entry.GoOnWith(CarryOut(chosen, entry));
         yield return null;

@@ -3,7 +3,9 @@ using System.Runtime.CompilerServices;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Transactions;
 
@@ -50,21 +52,21 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     /// <summary>After <see cref="Check"/>: how much of its ranges the result may hold.</summary>
     internal InlineBudget Inline => _measuresRanges
-        ? InlineBudget.Unlimited : InlineBudget.Default with { Bytes = Math.Min(InlineBudget.Default.Bytes, KvCommand.ResultBytesMax - _resultBytes) };
+        ? InlineBudget.Unlimited : InlineBudget.Default with { Bytes = Math.Min(InlineBudget.Default.Bytes, KvCommand.MaxResultBytes - _resultBytes) };
 
-    private bool CountsKeys => _measuresRanges || limits.RangeKeysMax != KvLimits.None;
+    private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
 
     /// <summary>Does the work while it is enumerated, with pauses.</summary>
     /// <param name="chosen">A new branch of the plan.</param>
     internal IEnumerable Check(TransactionPlan plan, ChosenBranch chosen)
     {
-        if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.RangeKeysMax || plan.Total > Math.Max(KvTransaction.MaxPlainTotal, limits.RangeKeysMax)))
+        if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.MaxRangeKeys || plan.Total > Math.Max(KvTransaction.MaxPlainTotal, limits.MaxRangeKeys)))
         {
             Status = KvStatus.RangeTooLarge;
             yield break;
         }
 
-        foreach (object? pause in chosen.Choose(store, asOf, new StrongBox<long>(KvCommand.ResultBytesMax)))
+        foreach (object? pause in chosen.Choose(store, asOf, new StrongBox<long>(KvCommand.MaxResultBytes)))
         {
             yield return pause;
         }
@@ -116,7 +118,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             return KvStatus.Done;
         }
 
-        return !state.HasRoomFor(_putBytes, _growthBytes) ? KvStatus.QuotaReached
+        return !state.HasCapacityFor(_putBytes, _growthBytes) ? KvStatus.QuotaReached
             : !state.Leases.Allow(limits, state.Account, _moreLeases) ? KvStatus.TooManyLeases
             : !_measuresRanges && _putBytes > Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16) ? KvStatus.RangeTooLarge
             : KvStatus.Done;
@@ -141,7 +143,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             }
         }
 
-        return _rangeKeys > limits.RangeKeysMax || _resultBytes > KvCommand.ResultBytesMax ? KvStatus.RangeTooLarge : KvStatus.Done;
+        return _rangeKeys > limits.MaxRangeKeys || _resultBytes > KvCommand.MaxResultBytes ? KvStatus.RangeTooLarge : KvStatus.Done;
     }
 
     private KvStatus Add(ReadOnlySpan<byte> command, IndexNode? likelyLeaf)
@@ -163,7 +165,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         {
             _deletes.Add(deleteRange.Range);
             _rangeKeys += CountsKeys ? store.Count(deleteRange.Range, asOf) : 0;
-            _resultBytes += _measuresRanges && deleteRange.WantsPrevious ? Measure(new RangeQuery(deleteRange.Range) { Limit = KvCommand.RangeKeysMax }) : 0;
+            _resultBytes += _measuresRanges && deleteRange.WantsPrevious ? Measure(new RangeQuery(deleteRange.Range) { Limit = KvCommand.MaxRangeKeys }) : 0;
         }
 
         return CommandLayout.TryRead(command, out ReadRangeCommand read) ? AddRead(read.Query) : KvStatus.Done;
@@ -181,7 +183,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             _puts.Add((put.Key.ToArray(), KvResult.ItemBytes + put.Key.Length + put.ValueFor(was).Length));
         }
 
-        KvStatus status = put.Key.Length > limits.KeyBytesMax || put.Value.Length > limits.ValueBytesMax ? KvStatus.TooLarge : put.Check(changed, was);
+        KvStatus status = put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes ? KvStatus.TooLarge : put.Check(changed, was);
         if (status != KvStatus.Done || !_measuresRanges || !put.Lease.IsMove(was))
         {
             return status;
@@ -190,7 +192,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         // Several puts may share a lease, which must have room for all their keys.
         long id = put.Lease.Number;
         _leased.Add(id);
-        return changed.Leases.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.KeysMax ? KvStatus.LeaseFull : KvStatus.Done;
+        return changed.Leases.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.MaxKeys ? KvStatus.LeaseFull : KvStatus.Done;
     }
 
     private KvStatus AddRead(in RangeQuery query)
@@ -215,14 +217,14 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         {
             // Other keys move up into the limit in place of those that the transaction has changed. Rules version 1 overlooks that, and counts unwanted values.
             bool isV1 = state!.Rules < RulesVersion.V2;
-            KeyUnion? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
+            RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)
-                + (_rangeKeys > limits.RangeKeysMax ? 0 : Measure(isV1 && query.IsSimple ? query with { KeysOnly = false } : query, changed));
+                + (_rangeKeys > limits.MaxRangeKeys ? 0 : Measure(isV1 && query.IsSimple ? query with { KeysOnly = false } : query, changed));
         }
 
         return KvStatus.Done;
     }
 
-    private long Measure(in RangeQuery query, KeyUnion? except = null)
-        => new RangeCursor(store, query, asOf) { Except = except }.MeasureResult(KvCommand.ResultBytesMax);
+    private long Measure(in RangeQuery query, RangeSet? except = null)
+        => new RangeCursor(store, query, asOf) { Except = except }.MeasureResult(KvCommand.MaxResultBytes);
 }

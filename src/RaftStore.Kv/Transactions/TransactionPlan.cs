@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 
@@ -20,7 +21,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     internal bool MayGrow => Operations.Any(operation => operation.Nested?.MayGrow ?? KvCommand.MayGrow(operation.Command.Span));
 
     /// <summary>Whether somebody may ask for it: for every comparison and every operation, of both branches.</summary>
-    internal bool IsAllowed(AccountRights rights, KvState? state) =>
+    internal bool IsAllowed(AccountPermissions rights, KvState? state) =>
         Compares.All(compare => compare.Range is { } range ? rights.MayRead(range) : rights.MayRead(compare.Key.Span))
         && Operations.All(operation => operation.Nested?.IsAllowed(rights, state)
             ?? CommandList.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, rights, state));
@@ -35,7 +36,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
 
     private bool HasLongBounds => Operations.Any(operation => operation.Nested?.HasLongBounds
         ?? (CommandLayout.TryRead(operation.Command.Span, out ReadRangeCommand read)
-            ? Math.Max(read.Query.Range.Start.Length, (read.Query.Range.End?.Length ?? 0) - 1) > KvCommand.KeyBytesMaxBeforeV4
+            ? Math.Max(read.Query.Range.Start.Length, (read.Query.Range.End?.Length ?? 0) - 1) > KvCommand.MaxKeyBytesBeforeV4
             : KvCommand.RulesFor(operation.Command.Span) == RulesVersion.V4));
 
     /// <inheritdoc cref="KvTransaction.Check"/>
@@ -44,7 +45,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
 
     /// <summary>Decodes a whole transaction.</summary>
     /// <returns>What is wrong with it, or null.</returns>
-    internal static string? Read(ReadOnlyMemory<byte> command, out TransactionPlan plan) => Read(command, KvTransaction.OperationsMax, out plan);
+    internal static string? Read(ReadOnlyMemory<byte> command, out TransactionPlan plan) => Read(command, KvTransaction.MaxOperations, out plan);
 
     private static string? Read(ReadOnlyMemory<byte> command, int depthBudget, out TransactionPlan plan)
     {
@@ -61,7 +62,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         if (longest > depthBudget)
         {
             return string.Create(CultureInfo.InvariantCulture,
-                $"a transaction may have {KvTransaction.OperationsMax} comparisons, and as many operations in each branch, nested ones included");
+                $"a transaction may have {KvTransaction.MaxOperations} comparisons, and as many operations in each branch, nested ones included");
         }
 
         ReadOnlyMemory<byte> rest = command[KvTransaction.HeaderBytes..];

@@ -1,12 +1,13 @@
 using RaftStore.Node.Calls;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Cluster;
 
 /// <summary>Answers questions about the cluster. If this node leads, it answers from its own data. Otherwise it asks the leader, and falls back to
 /// its own data if no answer comes in time. Pump thread.</summary>
-internal sealed class ClusterInquiries(PumpContext context, MemberCalls calls) : PumpPart
+internal sealed class ClusterInquiries(LoopContext context, PeerRpc calls) : LoopComponent
 {
     /// <summary>How long to wait for the leader: two round trips on the slowest network that a cluster is likely to run on.</summary>
     private const int AnswerMs = 500;
@@ -14,8 +15,8 @@ internal sealed class ClusterInquiries(PumpContext context, MemberCalls calls) :
     public override void Listen(InputRoutes inputs)
     {
         inputs.Add<ClusterInquiry>(Take);
-        inputs.Add<ClusterStatusQuestion>(Take);
-        inputs.Add<ClusterStatusAnswer>(calls.Take);
+        inputs.Add<ClusterStatusCall>(Take);
+        inputs.Add<ClusterStatusReply>(calls.Take);
     }
 
     private void Take(ClusterInquiry inquiry)
@@ -34,14 +35,14 @@ internal sealed class ClusterInquiries(PumpContext context, MemberCalls calls) :
             return false;
         }
 
-        ClusterStatusQuestion question = new(context.Self, core.Leader, core.Term, context.Ids.Next());
+        ClusterStatusCall question = new(context.Self, core.Leader, core.Term, context.Ids.Next());
         long deadlineMs = Math.Min(inquiry.DeadlineMs, context.NowMs + AnswerMs);
-        return calls.Ask<ClusterStatusAnswer>(question, deadlineMs, answer => context.Answer(inquiry.Answer, answer?.View ?? OwnView()));
+        return calls.Ask<ClusterStatusReply>(question, deadlineMs, answer => context.Answer(inquiry.Answer, answer?.View ?? OwnView()));
     }
 
     /// <summary>Handles another member's question. It changes nothing, so it may arrive twice.</summary>
-    private void Take(ClusterStatusQuestion question)
-        => context.Outbox.Send(new ClusterStatusAnswer(context.Self, question.From, context.Core.Term, question.Id, context.IsLeader ? OwnView() : null)
+    private void Take(ClusterStatusCall question)
+        => context.Outbox.Send(new ClusterStatusReply(context.Self, question.From, context.Core.Term, question.Id, context.IsLeader ? OwnView() : null)
         {
             MaxRulesVersion = context.Options.MaxRulesVersion,
             MemoryQuotaBytes = context.Options.MemoryQuotaBytes,

@@ -5,10 +5,10 @@ using RaftStore.Raft;
 namespace RaftStore.Node.Cluster;
 
 /// <summary>Asks the leader what it knows of the cluster.</summary>
-internal sealed record ClusterStatusQuestion(NodeId From, NodeId To, long Term, ulong Id) : MemberQuestion(From, To, Term, Id);
+internal sealed record ClusterStatusCall(NodeId From, NodeId To, long Term, ulong Id) : PeerRpcRequest(From, To, Term, Id);
 
 /// <summary>The leader's answer; null if the receiver of the question does not lead.</summary>
-internal sealed record ClusterStatusAnswer(NodeId From, NodeId To, long Term, ulong Id, ClusterView? View) : MemberAnswer(From, To, Term, Id)
+internal sealed record ClusterStatusReply(NodeId From, NodeId To, long Term, ulong Id, ClusterView? View) : PeerRpcResponse(From, To, Term, Id)
 {
     /// <summary>The newest rules that the sender supports, whether it leads or not; 0 from a build that knows no versions.</summary>
     public RulesVersion MaxRulesVersion { get; init; }

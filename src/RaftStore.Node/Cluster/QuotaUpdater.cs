@@ -1,13 +1,14 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Calls;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Cluster;
 
 /// <summary>On the leader: keeps the setting <c>memoryQuotaBytes</c> at what the voter with the least memory can hold. Pump thread.</summary>
 /// <remarks>While a voter has not responded to this leader, the quota may fall but not rise: that voter may be the smallest.</remarks>
-internal sealed class QuotaUpdater(PumpContext context, MemberCalls calls, JobProposals proposals, Applier applier) : PumpPart
+internal sealed class QuotaUpdater(LoopContext context, PeerRpc calls, JobProposals proposals, Applier applier) : LoopComponent
 {
     private const int IntervalMs = 1000;
 
@@ -34,8 +35,8 @@ internal sealed class QuotaUpdater(PumpContext context, MemberCalls calls, JobPr
         Take(context.Self, context.Options.MemoryQuotaBytes);
         foreach (NodeId member in Voters().Where(id => id != context.Self))
         {
-            ClusterStatusQuestion request = new(context.Self, member, _term, context.Ids.Next());
-            calls.Ask<ClusterStatusAnswer>(request, _nextRoundMs, response => Take(member, response?.MemoryQuotaBytes ?? 0));
+            ClusterStatusCall request = new(context.Self, member, _term, context.Ids.Next());
+            calls.Ask<ClusterStatusReply>(request, _nextRoundMs, response => Take(member, response?.MemoryQuotaBytes ?? 0));
         }
     }
 

@@ -1,13 +1,14 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Calls;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Cluster;
 
 /// <summary>On the leader: raises the <see cref="RulesVersion"/> to the highest one that all members support, learners included. Pump thread.</summary>
 /// <remarks>All must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
-internal sealed class RulesUpgrader(PumpContext context, MemberCalls calls, JobProposals proposals) : PumpPart
+internal sealed class RulesUpgrader(LoopContext context, PeerRpc calls, JobProposals proposals) : LoopComponent
 {
     /// <summary>The pause between two rounds. It is short, because a new cluster also starts at version 1.</summary>
     private const int IntervalMs = 100;
@@ -42,9 +43,9 @@ internal sealed class RulesUpgrader(PumpContext context, MemberCalls calls, JobP
                 continue;
             }
 
-            ClusterStatusQuestion request = new(context.Self, member, context.Core.Term, context.Ids.Next());
+            ClusterStatusCall request = new(context.Self, member, context.Core.Term, context.Ids.Next());
             long deadlineMs = context.NowMs + context.Options.Raft.LowerElectionTimeoutMs;
-            if (!calls.Ask<ClusterStatusAnswer>(request, deadlineMs, response => Take(member, response?.MaxRulesVersion)))
+            if (!calls.Ask<ClusterStatusReply>(request, deadlineMs, response => Take(member, response?.MaxRulesVersion)))
             {
                 Take(member, supported: null);
             }

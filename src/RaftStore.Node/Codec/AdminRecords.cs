@@ -1,6 +1,7 @@
 using RaftStore.Node.Membership;
 using RaftStore.Node.Wire;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Codec;
 
@@ -10,9 +11,9 @@ internal static class AdminRecords
     /// <summary>Means that the receiver of the question does not lead.</summary>
     private const uint NotLeader = uint.MaxValue;
 
-    private const int NameLengthMax = 63;
+    private const int MaxNameLength = 63;
 
-    public static AdminRequest ToRecord(AdminQuestion question)
+    public static AdminRequest ToRecord(AdminCall question)
     {
         AdminRequest record = new()
         {
@@ -32,7 +33,7 @@ internal static class AdminRecords
         };
     }
 
-    public static AdminResponse ToRecord(AdminAnswer answer) => new()
+    public static AdminResponse ToRecord(AdminReply answer) => new()
     {
         RequestId = answer.Id,
         Result = answer.Outcome is { } outcome ? (uint)outcome.Result : NotLeader,
@@ -41,13 +42,13 @@ internal static class AdminRecords
     };
 
     /// <summary>Returns null if the bytes are malformed.</summary>
-    public static AdminQuestion? FromRequest(Envelope envelope, ReadOnlyMemory<byte> bytes)
+    public static AdminCall? FromRequest(Envelope envelope, ReadOnlyMemory<byte> bytes)
         => ProtobufMessages.TryParse<AdminRequest>(bytes.Span) is { } record && ActionOf(record) is { } action
-            ? new AdminQuestion(envelope.From, envelope.To, envelope.Term, record.RequestId, record.TimeoutMs, record.IsRepeated, action)
+            ? new AdminCall(envelope.From, envelope.To, envelope.Term, record.RequestId, record.TimeoutMs, record.IsRepeated, action)
             : null;
 
     /// <summary>Returns null if the bytes are malformed.</summary>
-    public static AdminAnswer? FromResponse(Envelope envelope, ReadOnlyMemory<byte> bytes)
+    public static AdminReply? FromResponse(Envelope envelope, ReadOnlyMemory<byte> bytes)
     {
         if (ProtobufMessages.TryParse<AdminResponse>(bytes.Span) is not { } record)
         {
@@ -56,11 +57,11 @@ internal static class AdminRecords
 
         if (record.Result == NotLeader)
         {
-            return new AdminAnswer(envelope.From, envelope.To, envelope.Term, record.RequestId, Outcome: null);
+            return new AdminReply(envelope.From, envelope.To, envelope.Term, record.RequestId, Outcome: null);
         }
 
         return record.Result <= (uint)AdminResult.MajorityDiffers && TryRead(record.Repair, out RepairStatus repair)
-            ? new AdminAnswer(envelope.From, envelope.To, envelope.Term, record.RequestId,
+            ? new AdminReply(envelope.From, envelope.To, envelope.Term, record.RequestId,
                 new AdminOutcome((AdminResult)record.Result, new NodeId(record.Member), repair))
             : null;
     }
@@ -78,7 +79,7 @@ internal static class AdminRecords
         return isSound;
     }
 
-    private static bool IsNumber(long value) => value is >= 0 and <= FrameReader.NumberMax;
+    private static bool IsNumber(long value) => value is >= 0 and <= FrameReader.MaxNumber;
 
     private static RepairStatusRecord ToRecord(RepairStatus repair) => new()
     {
@@ -129,14 +130,14 @@ internal static class AdminRecords
         _ => null,
     };
 
-    private static bool IsSound(AddLearnerRecord add) => add.Name.Length is > 0 and <= NameLengthMax
-        && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.TextLengthMax && add.ClientAddress.Length <= ConfigurationCodec.TextLengthMax;
+    private static bool IsSound(AddLearnerRecord add) => add.Name.Length is > 0 and <= MaxNameLength
+        && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
 
     private static bool IsSound(UpdateRecord update)
         => update is
         {
-            PeerAddress: null or { Length: <= ConfigurationCodec.TextLengthMax },
-            ClientAddress: null or { Length: <= ConfigurationCodec.TextLengthMax },
-            Name: null or { Length: > 0 and <= NameLengthMax },
+            PeerAddress: null or { Length: <= ConfigurationCodec.MaxTextLength },
+            ClientAddress: null or { Length: <= ConfigurationCodec.MaxTextLength },
+            Name: null or { Length: > 0 and <= MaxNameLength },
         };
 }

@@ -1,7 +1,7 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Forwarding;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
 
@@ -12,7 +12,7 @@ internal static class ForwardCodec
     public const int FrameBytes = 256 << 10;
 
     /// <summary>The longest command that fits into a batch, and so into the log.</summary>
-    public const int CommandBytesMax = EntryBatch.LengthBytesMax - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes;
+    public const int MaxCommandBytes = EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes;
 
     private const int CommandHeaderBytes = 16;
     private const int ResultHeaderBytes = 13;
@@ -105,7 +105,7 @@ internal static class ForwardCodec
             ulong id = reader.UInt64();
             uint timeoutMs = reader.UInt32();
             ReadOnlyMemory<byte> command = reader.Bytes(reader.UInt32());
-            if (command.IsEmpty || command.Length > CommandBytesMax || timeoutMs > int.MaxValue)
+            if (command.IsEmpty || command.Length > MaxCommandBytes || timeoutMs > int.MaxValue)
             {
                 return null;
             }
@@ -149,7 +149,7 @@ internal static class ForwardCodec
     public static ForwardQuestion? DecodeQuestion(Envelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
-        if (count is 0 or > ForwardQuestion.IdsMax || count * sizeof(ulong) != (uint)reader.Remaining)
+        if (count is 0 or > ForwardQuestion.MaxIds || count * sizeof(ulong) != (uint)reader.Remaining)
         {
             return null;
         }

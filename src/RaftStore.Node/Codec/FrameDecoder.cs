@@ -2,9 +2,11 @@ using System.Buffers.Binary;
 using System.Collections.Immutable;
 using RaftStore.Kv;
 using RaftStore.Node.Cluster;
-using RaftStore.Node.Divergence;
+using RaftStore.Node.Corruption;
 using RaftStore.Node.Wire;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Codec;
 
@@ -18,7 +20,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
     private const byte BodyVersion = 1;
 
     /// <summary>The length of the smallest batch that can follow a head.</summary>
-    private const int BatchBytesMin = EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes;
+    private const int MinBatchBytes = EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes;
 
     /// <summary>Decodes one frame. The message keeps the frame's memory.</summary>
     /// <returns>What is wrong, or null.</returns>
@@ -118,7 +120,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
         EntryId previous = reader.Entry();
         long leaderCommit = reader.Number();
         uint count = reader.UInt32();
-        if (!reader.IsComplete || count > (uint)(tail.Length / BatchBytesMin))
+        if (!reader.IsComplete || count > (uint)(tail.Length / MinBatchBytes))
         {
             error = $"an AppendEntries of {count} batches in {tail.Length} bytes is malformed";
             return null;
@@ -146,8 +148,8 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
                 return default;
             }
 
-            if (batch.FirstIndex != previous.Index + 1 || batch.Term < previous.Term || batch.Term > term || batch.LastIndex > FrameReader.NumberMax
-                || batch.ClusterTimeMs > FrameReader.NumberMax)
+            if (batch.FirstIndex != previous.Index + 1 || batch.Term < previous.Term || batch.Term > term || batch.LastIndex > FrameReader.MaxNumber
+                || batch.ClusterTimeMs > FrameReader.MaxNumber)
             {
                 error = $"the batch {batch} cannot follow {previous} in a message of term {term}";
                 return default;
@@ -162,24 +164,24 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
         return batches.MoveToImmutable();
     }
 
-    private static ClusterStatusQuestion? DecodeQuestion(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusCall? DecodeQuestion(Envelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
         return ProtobufMessages.TryParse<ClusterStatusRequest>(bytes.Span) is { } record
-            ? new ClusterStatusQuestion(envelope.From, envelope.To, envelope.Term, record.RequestId)
+            ? new ClusterStatusCall(envelope.From, envelope.To, envelope.Term, record.RequestId)
             : null;
     }
 
-    private static ClusterStatusAnswer? DecodeAnswer(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusReply? DecodeAnswer(Envelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
-        if (!ProtobufMessages.HasAtMost(ConfigurationCodec.MembersMax, ClusterStatusResponse.MembersField, bytes.Span)
+        if (!ProtobufMessages.HasAtMost(ConfigurationCodec.MaxMembers, ClusterStatusResponse.MembersField, bytes.Span)
             || ProtobufMessages.TryParse<ClusterStatusResponse>(bytes.Span) is not { } record)
         {
             return null;
         }
 
-        ClusterStatusAnswer response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
+        ClusterStatusReply response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
         {
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,
@@ -189,7 +191,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             return response;
         }
 
-        if (record.CommitIndex is < 0 or > FrameReader.NumberMax || WireRecords.FromRecords(record.Members) is not IReadOnlyList<ClusterMemberView> members)
+        if (record.CommitIndex is < 0 or > FrameReader.MaxNumber || WireRecords.FromRecords(record.Members) is not IReadOnlyList<ClusterMemberView> members)
         {
             return null;
         }

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
 
@@ -9,7 +10,7 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 {
     /// <summary>The largest index, term, time or offset accepted. It is half of what fits, so that later code can add two of them
     /// without an overflow.</summary>
-    public const long NumberMax = 1L << 62;
+    public const long MaxNumber = 1L << 62;
 
     private readonly ReadOnlyMemory<byte> _message = message;
     private int _position;
@@ -51,12 +52,12 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
         return span.IsEmpty ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(span);
     }
 
-    /// <summary>Reads a number from <paramref name="least"/> to <see cref="NumberMax"/>.</summary>
+    /// <summary>Reads a number from <paramref name="least"/> to <see cref="MaxNumber"/>.</summary>
     public long Number(long least = 0)
     {
         ReadOnlySpan<byte> span = Take(sizeof(long));
         long value = span.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(span);
-        IsBroken |= value < least || value > NumberMax;
+        IsBroken |= value < least || value > MaxNumber;
         return IsBroken ? 0 : value;
     }
 

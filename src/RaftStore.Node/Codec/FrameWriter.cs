@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
 
@@ -70,7 +71,7 @@ internal ref struct FrameWriter
     {
         Invariant.Check(_position == _head.Length, $"a frame's head of {_head.Length} bytes was filled up to {_position}");
         PeerFrame frame = new(_head, batches);
-        Invariant.Check(frame.LengthBytes <= PeerFrames.LengthBytesMax, $"a frame has {frame.LengthBytes} bytes, but the limit is {PeerFrames.LengthBytesMax}");
+        Invariant.Check(frame.LengthBytes <= PeerFrames.MaxLengthBytes, $"a frame has {frame.LengthBytes} bytes, but the limit is {PeerFrames.MaxLengthBytes}");
         BinaryPrimitives.WriteUInt32LittleEndian(_head, (uint)frame.LengthBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(_head.AsSpan(4), (uint)_head.Length);
         BinaryPrimitives.WriteUInt32LittleEndian(_head.AsSpan(8), FrameReader.ChecksumOf(_head));

@@ -1,9 +1,10 @@
 using RaftStore.Node.Cluster;
-using RaftStore.Node.Divergence;
+using RaftStore.Node.Corruption;
 using RaftStore.Node.Forwarding;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Wire;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
 
@@ -29,10 +30,10 @@ internal static class MessageEncoder
             VoteResponse response => EncodeVote(FrameKind.VoteResponse, envelope, response.VoteGranted),
             InstallSnapshotResponse response => Encode(envelope, response),
             TimeoutNow => new FrameWriter(FrameKind.TimeoutNow, envelope, 0).Finish(),
-            ClusterStatusQuestion question => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequest { RequestId = question.Id }),
-            ClusterStatusAnswer answer => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(answer)),
-            AdminQuestion question => EncodeRecord(FrameKind.AdminRequest, envelope, AdminRecords.ToRecord(question)),
-            AdminAnswer answer => EncodeRecord(FrameKind.AdminResponse, envelope, AdminRecords.ToRecord(answer)),
+            ClusterStatusCall question => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequest { RequestId = question.Id }),
+            ClusterStatusReply answer => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(answer)),
+            AdminCall question => EncodeRecord(FrameKind.AdminRequest, envelope, AdminRecords.ToRecord(question)),
+            AdminReply answer => EncodeRecord(FrameKind.AdminResponse, envelope, AdminRecords.ToRecord(answer)),
             ForwardQuestion question => ForwardCodec.Encode(envelope, question),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
             StateRequest request => Encode(envelope, request),
@@ -144,7 +145,7 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static ClusterStatusResponse ToRecord(ClusterStatusAnswer answer) => new()
+    private static ClusterStatusResponse ToRecord(ClusterStatusReply answer) => new()
     {
         RequestId = answer.Id,
         MaxRulesVersion = (int)answer.MaxRulesVersion,

@@ -1,6 +1,6 @@
 using System.Globalization;
 using RaftStore.Kv;
-using RaftStore.Node.Divergence;
+using RaftStore.Node.Corruption;
 
 namespace RaftStore.Node.Codec;
 

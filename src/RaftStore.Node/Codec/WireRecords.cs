@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
-using RaftStore.Raft;
 using RaftStore.Node.Wire;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Codec;
 
@@ -56,7 +57,7 @@ internal static class WireRecords
     /// <summary>Returns null if a record is malformed.</summary>
     public static IReadOnlyList<ClusterMemberView>? FromRecords(ImmutableArray<MemberStatusRecord> records)
     {
-        if (records.Length > ConfigurationCodec.MembersMax)
+        if (records.Length > ConfigurationCodec.MaxMembers)
         {
             return null;
         }
@@ -83,8 +84,8 @@ internal static class WireRecords
 
     private static Member? FromRecord(MemberRecord record)
     {
-        bool sane = record.Id != 0 && record.Name.Length is > 0 and <= ConfigurationCodec.TextLengthMax
-            && record.PeerAddress.Length <= ConfigurationCodec.TextLengthMax && record.ClientAddress.Length <= ConfigurationCodec.TextLengthMax;
+        bool sane = record.Id != 0 && record.Name.Length is > 0 and <= ConfigurationCodec.MaxTextLength
+            && record.PeerAddress.Length <= ConfigurationCodec.MaxTextLength && record.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
         return sane
             ? new Member(new NodeId(record.Id), record.Name, record.PeerAddress, record.ClientAddress)
             {
@@ -95,5 +96,5 @@ internal static class WireRecords
             : null;
     }
 
-    private static bool IsNumber(long value, long least) => value >= least && value <= FrameReader.NumberMax;
+    private static bool IsNumber(long value, long least) => value >= least && value <= FrameReader.MaxNumber;
 }

@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Forwarding;
@@ -49,7 +49,7 @@ internal sealed record ForwardQuestion(NodeId From, NodeId To, long Term, IReadO
 {
     /// <summary>Maximum number of commands in one question. Their answers, of at most 2 KiB each, must leave room for heartbeats on the control
     /// channel.</summary>
-    public const int IdsMax = 128;
+    public const int MaxIds = 128;
 }
 
 /// <summary>The outcomes of forwarded commands.</summary>

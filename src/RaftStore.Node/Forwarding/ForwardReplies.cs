@@ -1,14 +1,15 @@
 using System.Runtime.InteropServices;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Forwarding;
 
 /// <summary>Collects answers to other members' writes during a pass, and sends them in as few frames as possible. If an answer is lost, the member
 /// asks for it again. Pump thread.</summary>
-internal sealed class ForwardReplies(PumpContext context)
+internal sealed class ForwardReplies(LoopContext context)
 {
     /// <summary>How many bytes to encode in one pass. Small requests can have gigabytes of results, and the pump must go on to send heartbeats. No
     /// connection would take so much at once anyway.</summary>
@@ -22,7 +23,7 @@ internal sealed class ForwardReplies(PumpContext context)
         ForwardedResult reply = new(id, outcome, result);
         PeerReplies peer = PeerOf(to);
         int bytes = ForwardCodec.BytesOf(reply);
-        if (_passBytes > MaxBytesPerPass && bytes > RecentAnswers.AnswerBytesMax)
+        if (_passBytes > MaxBytesPerPass && bytes > RecentResponses.MaxAnswerBytes)
         {
             reply = new ForwardedResult(id, ForwardOutcome.Unknown, default);
             bytes = ForwardCodec.BytesOf(reply);
@@ -49,7 +50,7 @@ internal sealed class ForwardReplies(PumpContext context)
     /// broken or full. But "unknown" must not overtake the real answer, which may only be slow.</summary>
     public void SendAgain(ForwardQuestion question)
     {
-        RecentAnswers recent = PeerOf(question.From).Recent;
+        RecentResponses recent = PeerOf(question.From).Recent;
         List<ForwardedResult> answers = [.. question.Ids.Select(recent.Find).OfType<ForwardedResult>()];
         foreach (ForwardedResult unknown in answers.Where(IsUnknown))
         {
@@ -118,6 +119,6 @@ internal sealed class ForwardReplies(PumpContext context)
 
         public int Bytes { get; set; }
 
-        public RecentAnswers Recent { get; } = new();
+        public RecentResponses Recent { get; } = new();
     }
 }

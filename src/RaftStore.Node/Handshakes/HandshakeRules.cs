@@ -1,5 +1,6 @@
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Handshakes;
 
@@ -16,22 +17,22 @@ public static class HandshakeRules
 {
     /// <summary>The versions of the peer protocol that this program supports. Each release also supports the previous version, so that a cluster can
     /// be upgraded node by node.</summary>
-    public const uint VersionMin = 1;
+    public const uint MinVersion = 1;
 
-    /// <inheritdoc cref="VersionMin"/>
-    public const uint VersionMax = 1;
+    /// <inheritdoc cref="MinVersion"/>
+    public const uint MaxVersion = 1;
 
     /// <summary>The longest client address, in characters.</summary>
-    public const int ClientAddressLengthMax = 1024;
+    public const int MaxClientAddressLength = 1024;
 
     /// <summary>The longest reason of a refusal that is shown, in characters, because a stranger may have written it.</summary>
-    public const int ReasonLengthMax = 1024;
+    public const int MaxReasonLength = 1024;
 
     /// <summary>The hello for a member, on one of its channels.</summary>
-    public static PeerHello MakeHello(PeerIdentity self, Member target, PeerChannel channel) => new()
+    public static HandshakeRequest MakeHello(PeerIdentity self, Member target, PeerChannel channel) => new()
     {
-        VersionMin = VersionMin,
-        VersionMax = VersionMax,
+        MinVersion = MinVersion,
+        MaxVersion = MaxVersion,
         ClusterId = self.Cluster.Value,
         SenderId = self.Id.Value,
         SenderName = self.Name,
@@ -43,10 +44,10 @@ public static class HandshakeRules
     };
 
     /// <summary>The hello from one founder to another.</summary>
-    public static PeerHello MakeFormationHello(PeerIdentity self, string targetName) => new()
+    public static HandshakeRequest MakeFormationHello(PeerIdentity self, string targetName) => new()
     {
-        VersionMin = VersionMin,
-        VersionMax = VersionMax,
+        MinVersion = MinVersion,
+        MaxVersion = MaxVersion,
         SenderName = self.Name,
         TargetName = targetName,
         Channel = HelloChannel.Formation,
@@ -55,10 +56,10 @@ public static class HandshakeRules
     };
 
     /// <summary>The hello that asks who is there.</summary>
-    public static PeerHello MakeInquiry(PeerIdentity asker) => new()
+    public static HandshakeRequest MakeInquiry(PeerIdentity asker) => new()
     {
-        VersionMin = VersionMin,
-        VersionMax = VersionMax,
+        MinVersion = MinVersion,
+        MaxVersion = MaxVersion,
         SenderName = asker.Name,
         Channel = HelloChannel.Inquiry,
         ClientAddress = asker.ClientAddress,
@@ -70,21 +71,21 @@ public static class HandshakeRules
     /// <param name="self">This node.</param>
     /// <param name="members">The members as of the last applied entry; null while the cluster is forming.</param>
     /// <param name="canForm">Whether this node has a list of founders with which to answer another founder.</param>
-    public static PeerWelcome Judge(PeerHello hello, PeerIdentity self, Configuration? members, bool canForm = true)
+    public static HandshakeResponse Judge(HandshakeRequest hello, PeerIdentity self, Configuration? members, bool canForm = true)
     {
-        bool isMalformed = hello.SenderName.Length is 0 or > FormationCodec.NameLengthMax || hello.TargetName.Length > FormationCodec.NameLengthMax
+        bool isMalformed = hello.SenderName.Length is 0 or > BootstrapCodec.MaxNameLength || hello.TargetName.Length > BootstrapCodec.MaxNameLength
             || (hello.TargetName.Length == 0 && hello.Channel != HelloChannel.Inquiry)
-            || hello.ClientAddress.Length > ClientAddressLengthMax || hello.PeerAddress.Length > ClientAddressLengthMax || hello.VersionMin > hello.VersionMax;
+            || hello.ClientAddress.Length > MaxClientAddressLength || hello.PeerAddress.Length > MaxClientAddressLength || hello.MinVersion > hello.MaxVersion;
         if (isMalformed)
         {
             return Refuse(self, HelloRefusal.Malformed, "the hello has no name, or one that is too long");
         }
 
-        if (hello.VersionMax < VersionMin || hello.VersionMin > VersionMax)
+        if (hello.MaxVersion < MinVersion || hello.MinVersion > MaxVersion)
         {
             return Refuse(self, HelloRefusal.Version,
-                $"{self.Name} speaks versions {VersionMin} to {VersionMax} of the peer protocol, {hello.SenderName} speaks {hello.VersionMin} to "
-                + $"{hello.VersionMax}");
+                $"{self.Name} speaks versions {MinVersion} to {MaxVersion} of the peer protocol, {hello.SenderName} speaks {hello.MinVersion} to "
+                + $"{hello.MaxVersion}");
         }
 
         if (hello.Channel == HelloChannel.Inquiry)
@@ -112,11 +113,11 @@ public static class HandshakeRules
 
     /// <summary>Checks the answer to this node's own hello.</summary>
     /// <exception cref="HandshakeException">It is a refusal, or does not come from the node that the hello was for.</exception>
-    public static void CheckWelcome(PeerWelcome welcome, PeerHello hello)
+    public static void CheckWelcome(HandshakeResponse welcome, HandshakeRequest hello)
     {
         if (welcome.Refusal != HelloRefusal.None)
         {
-            string reason = welcome.Reason.Length <= ReasonLengthMax ? welcome.Reason : "";
+            string reason = welcome.Reason.Length <= MaxReasonLength ? welcome.Reason : "";
             throw new HandshakeException($"refused ({welcome.Refusal}): {reason}", welcome.Refusal);
         }
 
@@ -128,7 +129,7 @@ public static class HandshakeRules
                 $"{welcome.Name} (id {welcome.NodeId} in cluster {new ClusterId(welcome.ClusterId)}) answered instead of {hello.TargetName}");
         }
 
-        if (welcome.Version < hello.VersionMin || welcome.Version > hello.VersionMax || welcome.ClientAddress.Length > ClientAddressLengthMax)
+        if (welcome.Version < hello.MinVersion || welcome.Version > hello.MaxVersion || welcome.ClientAddress.Length > MaxClientAddressLength)
         {
             throw new HandshakeException($"{welcome.Name} answered with version {welcome.Version} of the peer protocol, which was not offered");
         }
@@ -144,11 +145,11 @@ public static class HandshakeRules
     };
 
     /// <summary>The answer to a node with a certificate that is on no member list.</summary>
-    public static PeerWelcome RefuseUnlisted(PeerHello hello, PeerIdentity self) => Refuse(self, HelloRefusal.Sender,
+    public static HandshakeResponse RefuseUnlisted(HandshakeRequest hello, PeerIdentity self) => Refuse(self, HelloRefusal.Sender,
         $"neither {self.Name} nor any member that it reaches lists {hello.SenderName}. If that node really joined while {self.Name} was away, start one of "
         + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate");
 
-    private static PeerWelcome JudgeMember(PeerHello hello, PeerIdentity self, Configuration members)
+    private static HandshakeResponse JudgeMember(HandshakeRequest hello, PeerIdentity self, Configuration members)
     {
         if (hello.ClusterId != self.Cluster.Value)
         {
@@ -178,9 +179,9 @@ public static class HandshakeRules
             : Refuse(self, HelloRefusal.Malformed, $"there is no channel {(int)hello.Channel}");
     }
 
-    private static PeerWelcome Accept(PeerHello hello, PeerIdentity self) => new()
+    private static HandshakeResponse Accept(HandshakeRequest hello, PeerIdentity self) => new()
     {
-        Version = Math.Min(hello.VersionMax, VersionMax),
+        Version = Math.Min(hello.MaxVersion, MaxVersion),
         ClusterId = self.Cluster.Value,
         NodeId = self.Id.Value,
         Name = self.Name,
@@ -188,7 +189,7 @@ public static class HandshakeRules
     };
 
     /// <summary>A refusal reveals only this node's name, because anybody may have asked.</summary>
-    private static PeerWelcome Refuse(PeerIdentity self, HelloRefusal refusal, string reason) => new() { Refusal = refusal, Reason = reason, Name = self.Name };
+    private static HandshakeResponse Refuse(PeerIdentity self, HelloRefusal refusal, string reason) => new() { Refusal = refusal, Reason = reason, Name = self.Name };
 
     private static HelloChannel ToHello(PeerChannel channel) => channel switch
     {

@@ -1,4 +1,4 @@
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Handshakes;
@@ -7,9 +7,9 @@ namespace RaftStore.Node.Handshakes;
 public static class Introduction
 {
     /// <summary>Makes the answer.</summary>
-    public static PeerWelcome Describe(NodeSighting self, uint version)
+    public static HandshakeResponse Describe(PeerInfo self, uint version)
     {
-        return new PeerWelcome
+        return new HandshakeResponse
         {
             Version = version,
             ClusterId = self.Cluster.Value,
@@ -21,7 +21,7 @@ public static class Introduction
             Instance = self.Instance,
             PeerAddress = self.PeerAddress,
             Expect = (uint)self.Expect,
-            Founders = ListedFounder.Of(self.Founders),
+            Founders = InitialClusterMember.Of(self.Founders),
             Firm = self.IsFirm,
             UnservedAddresses = [.. self.UnservedAddresses],
             ExpectsAsker = self.ExpectsAsker,
@@ -30,27 +30,27 @@ public static class Introduction
 
     /// <summary>Reads an answer.</summary>
     /// <exception cref="HandshakeException">It is a refusal, or malformed.</exception>
-    public static NodeSighting Read(PeerWelcome welcome)
+    public static PeerInfo Read(HandshakeResponse welcome)
     {
         if (welcome.Refusal != HelloRefusal.None)
         {
-            throw new HandshakeException($"refused ({welcome.Refusal}): {(welcome.Reason.Length <= HandshakeRules.ReasonLengthMax ? welcome.Reason : "")}",
+            throw new HandshakeException($"refused ({welcome.Refusal}): {(welcome.Reason.Length <= HandshakeRules.MaxReasonLength ? welcome.Reason : "")}",
                 welcome.Refusal);
         }
 
         bool isSane = NodeName.IsValid(welcome.Name)
-            && welcome.ClientAddress.Length <= HandshakeRules.ClientAddressLengthMax
-            && welcome.PeerAddress.Length <= FormationCodec.AddressLengthMax
-            && welcome.Expect <= FormationCodec.FoundersMax
-            && welcome.Founders.Length <= FormationCodec.FoundersMax
-            && welcome.Founders.All(founder => NodeName.IsValid(founder.Name) && founder.PeerAddress.Length is > 0 and <= FormationCodec.AddressLengthMax)
+            && welcome.ClientAddress.Length <= HandshakeRules.MaxClientAddressLength
+            && welcome.PeerAddress.Length <= BootstrapCodec.MaxAddressLength
+            && welcome.Expect <= BootstrapCodec.MaxFounders
+            && welcome.Founders.Length <= BootstrapCodec.MaxFounders
+            && welcome.Founders.All(founder => NodeName.IsValid(founder.Name) && founder.PeerAddress.Length is > 0 and <= BootstrapCodec.MaxAddressLength)
             && welcome.Founders.Select(founder => founder.Name).Distinct(StringComparer.Ordinal).Count() == welcome.Founders.Length;
         if (!isSane)
         {
             throw new HandshakeException("the answer has no name, or something in it is too long or duplicated");
         }
 
-        return new NodeSighting
+        return new PeerInfo
         {
             Name = welcome.Name,
             Stage = FromWire(welcome.Stage),
@@ -61,7 +61,7 @@ public static class Introduction
             ClientAddress = welcome.ClientAddress,
             Instance = welcome.Instance,
             Expect = (int)welcome.Expect,
-            Founders = welcome.Founders.Length == 0 ? null : FoundingList.Create(welcome.Founders.Select(founder => (founder.Name, founder.PeerAddress))),
+            Founders = welcome.Founders.Length == 0 ? null : InitialCluster.Create(welcome.Founders.Select(founder => (founder.Name, founder.PeerAddress))),
             IsFirm = welcome.Firm,
             UnservedAddresses = welcome.UnservedAddresses,
             ExpectsAsker = welcome.ExpectsAsker,

@@ -1,5 +1,6 @@
 using RaftStore.Node.Calls;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 
@@ -18,8 +19,8 @@ internal sealed record RepairState(NodeId Member, bool Trusts) : AdminAction;
 /// <summary>Asks the leader of that term to carry out an action, or the member itself if it is a repair.</summary>
 /// <param name="TimeoutMs">How long the sender waits for the answer, in milliseconds.</param>
 /// <param name="IsRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
-internal sealed record AdminQuestion(NodeId From, NodeId To, long Term, ulong Id, long TimeoutMs, bool IsRepeated, AdminAction Action)
-    : MemberQuestion(From, To, Term, Id);
+internal sealed record AdminCall(NodeId From, NodeId To, long Term, ulong Id, long TimeoutMs, bool IsRepeated, AdminAction Action)
+    : PeerRpcRequest(From, To, Term, Id);
 
 /// <summary>The answer to that question. It has no outcome if the receiver is not responsible and did nothing.</summary>
-internal sealed record AdminAnswer(NodeId From, NodeId To, long Term, ulong Id, AdminOutcome? Outcome) : MemberAnswer(From, To, Term, Id);
+internal sealed record AdminReply(NodeId From, NodeId To, long Term, ulong Id, AdminOutcome? Outcome) : PeerRpcResponse(From, To, Term, Id);

@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 

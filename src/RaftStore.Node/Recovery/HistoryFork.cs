@@ -1,6 +1,6 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 
-namespace RaftStore.Node;
+namespace RaftStore.Node.Recovery;
 
 /// <summary>Chooses where revisions continue after a restore, a recovery or an import. Clients remember revisions, fencing tokens and lease ids of the
 /// history that was given up. None of those may be given out again.</summary>

@@ -1,11 +1,15 @@
 using System.Net;
 using System.Security.Cryptography;
 using RaftStore.Kv;
-using RaftStore.Node.Formation;
+using RaftStore.Kv.Reads;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
-namespace RaftStore.Node;
+namespace RaftStore.Node.Recovery;
 
 /// <summary>A new cluster with one member, made from the state of another cluster: from a backup, or from what is left of a lost one.</summary>
 /// <remarks>Nothing may mistake it for the old one. It gets a new id, which keeps out every member and file of the old cluster. Its revision continues
@@ -69,7 +73,7 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
         store.Fork(Index, Revision);
         using KvReader reader = store.Current.OpenReader(ReaderKind.Node);
         KvView view = reader.View;
-        Configuration members = FoundingList.Create([(Name, PeerAddress)]);
+        Configuration members = InitialCluster.Create([(Name, PeerAddress)]);
         Invariant.Check(members.IsVoter(OnlyMember), $"the only member of a new cluster got an id other than {OnlyMember}");
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, Cluster);
         SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, Math.Max(1, term)), view.ClusterTimeMs, members, LengthBytes: 0);
@@ -79,6 +83,6 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
             writer.Commit();
         }
 
-        directory.WriteIdentity(new NodeIdentity(Cluster, OnlyMember, Name, FormationState.Formed, members));
+        directory.WriteIdentity(new NodeIdentity(Cluster, OnlyMember, Name, BootstrapPhase.Formed, members));
     }
 }

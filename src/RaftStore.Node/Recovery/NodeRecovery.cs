@@ -1,8 +1,13 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Snapshots;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Node;
+namespace RaftStore.Node.Recovery;
 
 /// <summary>Everything in a data directory, read and checked.</summary>
 /// <param name="Start">What a <see cref="Replica"/> needs to start.</param>

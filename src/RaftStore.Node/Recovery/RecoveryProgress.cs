@@ -1,4 +1,4 @@
-namespace RaftStore.Node;
+namespace RaftStore.Node.Recovery;
 
 /// <summary>What a starting node is reading.</summary>
 public enum RecoveryStage

@@ -1,39 +1,43 @@
 using RaftStore.Kv;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Node;
+namespace RaftStore.Node.Recovery;
 
 /// <summary>Applies the log to the state of a snapshot while the log is being read. Each batch is forgotten once applied, except for the last ones,
 /// which followers may still need. So startup takes no more memory than the running node did. One thread at a time.</summary>
 internal sealed class StateReplay
 {
     private readonly Queue<EntryBatch> _kept = new();
-    private readonly long _keptBytesMax;
+    private readonly long _maxKeptBytes;
     private long _keptBytes;
 
     /// <summary>Loads the newest snapshot, if there is one.</summary>
     /// <param name="snapshots">The snapshot directory.</param>
     /// <param name="founders">The members if there is no snapshot.</param>
-    /// <param name="keptBytesMax">Maximum bytes of applied batches to keep.</param>
+    /// <param name="maxKeptBytes">Maximum bytes of applied batches to keep.</param>
     /// <param name="report">Called now and then with the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">The snapshot is damaged.</exception>
-    public StateReplay(SnapshotStore snapshots, Configuration founders, long keptBytesMax, Action<RecoveryProgress>? report = null)
+    public StateReplay(SnapshotStore snapshots, Configuration founders, long maxKeptBytes, Action<RecoveryProgress>? report = null)
     {
-        _keptBytesMax = keptBytesMax;
+        _maxKeptBytes = maxKeptBytes;
         Store = snapshots.Latest is { } file ? NodeRecovery.LoadSnapshot(snapshots, file, report) : new KvStore();
         SnapshotMetadata? snapshot = snapshots.Latest?.Metadata;
         Snapshot = Base = Applied = snapshot?.LastIncluded ?? EntryId.Zero;
         BaseClusterTimeMs = snapshot?.ClusterTimeMs ?? 0;
         BaseConfiguration = snapshot?.Configuration ?? founders;
-        Intake = new LogIntake(Apply, (number, count) => report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count)));
+        Intake = new ReplaySink(Apply, (number, count) => report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count)));
     }
 
     /// <summary>The state.</summary>
     public KvStore Store { get; }
 
     /// <summary>Receives the log's committed batches.</summary>
-    public LogIntake Intake { get; }
+    public ReplaySink Intake { get; }
 
     /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
     public EntryId Snapshot { get; }
@@ -107,7 +111,7 @@ internal sealed class StateReplay
 
         _kept.Enqueue(batch);
         _keptBytes += batch.LengthBytes;
-        while (_keptBytes > _keptBytesMax)
+        while (_keptBytes > _maxKeptBytes)
         {
             Forget(_kept.Dequeue());
         }

@@ -1,10 +1,10 @@
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Decides how much of the log to keep for followers although a snapshot covers it. Pump thread.</summary>
-internal sealed class LogRetention(PumpContext context, LogState log)
+internal sealed class LogRetention(LoopContext context, LogState log)
 {
     /// <summary>How often the log drops what followers no longer need.</summary>
     public const long ReleaseMs = 1_000;

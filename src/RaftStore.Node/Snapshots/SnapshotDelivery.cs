@@ -1,11 +1,11 @@
-using RaftStore.Node.Divergence;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Corruption;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Decides which followers this leader sends a snapshot to; the snapshot thread does the sending. Pump thread.</summary>
-internal sealed class SnapshotDelivery(PumpContext context, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker) : PumpPart
+internal sealed class SnapshotDelivery(LoopContext context, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker) : LoopComponent
 {
     // The term in which all current transfers began.
     private long _term;
@@ -55,7 +55,7 @@ internal sealed class SnapshotDelivery(PumpContext context, LogState log, LogRet
     {
         if (change is { Channel: PeerChannel.Snapshot, IsConnected: true } && retention.OnTheWay.ContainsKey(change.Peer))
         {
-            worker.Enqueue(new ResendOrder(change.Peer));
+            worker.Enqueue(new ResendJob(change.Peer));
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class SnapshotDelivery(PumpContext context, LogState log, LogRet
         CancelOtherTerms();
         _term = context.Core.Term;
         retention.OnTheWay[peer] = index;
-        worker.Enqueue(new SendOrder(peer, _term, leastIndex));
+        worker.Enqueue(new SendJob(peer, _term, leastIndex));
     }
 
     /// <summary>Ends transfers that began in another term, because the core no longer waits for them.</summary>

@@ -1,15 +1,15 @@
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Receives snapshots from another node, and replaces this node's state with each complete one. Pump thread.</summary>
 internal sealed class SnapshotInstallation(
-    PumpContext context,
+    LoopContext context,
     Applier applier,
     LogRetention retention,
     SnapshotScheduler scheduler,
-    SnapshotWorker worker) : PumpPart
+    SnapshotWorker worker) : LoopComponent
 {
     /// <summary>A snapshot is useful only if it ends in this entry or a later one. This state will get as far by itself, and a file older than the newest one
     /// on disk would be deleted at once.</summary>
@@ -24,7 +24,7 @@ internal sealed class SnapshotInstallation(
     }
 
     /// <summary>Handles a chunk that the core has accepted.</summary>
-    public void Take(InstallSnapshot chunk) => worker.Enqueue(new ReceiveOrder(chunk));
+    public void Take(InstallSnapshot chunk) => worker.Enqueue(new ReceiveJob(chunk));
 
     /// <summary>Handles a complete snapshot, which is checked and durable.</summary>
     public void Take(SnapshotReceived received)
@@ -38,7 +38,7 @@ internal sealed class SnapshotInstallation(
         }
         else
         {
-            worker.Enqueue(new PassOverOrder());
+            worker.Enqueue(new SkipJob());
             retention.Purge(Math.Min(scheduler.LatestIndex, applier.Last.Index));
         }
     }
@@ -89,7 +89,7 @@ internal sealed class SnapshotInstallation(
     {
         context.Loading = new SnapshotLoad(snapshot.LastIncluded, LoadedBytes: 0, snapshot.LengthBytes);
         context.StateChanged();
-        worker.Enqueue(new LoadOrder(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
+        worker.Enqueue(new LoadJob(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
     }
 
     private void Answer(NodeId sender, EntryId lastIncluded, long nextOffset, bool isChecking = false)

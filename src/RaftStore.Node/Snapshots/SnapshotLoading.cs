@@ -1,7 +1,9 @@
 using RaftStore.Kv;
-using RaftStore.Node.Pump;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
@@ -11,7 +13,7 @@ internal sealed class SnapshotLoading(SnapshotStore store, int pieceBytes, Input
     /// <summary>Bytes between two progress reports.</summary>
     private const long ReportBytes = 16 << 20;
 
-    private LoadOrder? _order;
+    private LoadJob? _order;
     private SnapshotPass? _pass;
     private long _reportedBytes;
 
@@ -22,7 +24,7 @@ internal sealed class SnapshotLoading(SnapshotStore store, int pieceBytes, Input
     public Action? Reclaim { get; set; }
 
     /// <summary>Starts loading.</summary>
-    public void Begin(LoadOrder order)
+    public void Begin(LoadJob order)
     {
         order.Dropped?.Dispose();
         order = order with { Dropped = null };
@@ -40,7 +42,7 @@ internal sealed class SnapshotLoading(SnapshotStore store, int pieceBytes, Input
     /// must stop.</exception>
     public void LoadNext()
     {
-        LoadOrder order = _order!;
+        LoadJob order = _order!;
         try
         {
             if (_pass!.ReadNext())

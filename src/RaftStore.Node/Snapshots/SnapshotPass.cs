@@ -1,5 +1,6 @@
-using RaftStore.Kv;
-using RaftStore.Storage;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 

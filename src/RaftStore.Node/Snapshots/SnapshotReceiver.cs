@@ -1,7 +1,8 @@
-using RaftStore.Kv;
-using RaftStore.Node.Pump;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
@@ -19,7 +20,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
-    public void Take(ReceiveOrder order)
+    public void Take(ReceiveJob order)
     {
         InstallSnapshot chunk = order.Chunk;
         if (_checked is InstallSnapshot whole)
@@ -41,7 +42,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         if (store.MissingBytes(chunk.Snapshot) > 0)
         {
             // No answer: the sender repeats the chunk, and eventually gives up. A part of the file would only take space from the log.
-            reports.AddEvent(new SnapshotNeedsRoom(chunk.Snapshot.LengthBytes));
+            reports.AddEvent(new SnapshotNeedsSpace(chunk.Snapshot.LengthBytes));
             return;
         }
 

@@ -1,5 +1,6 @@
-using RaftStore.Kv;
-using RaftStore.Storage;
+using RaftStore.Kv.Reads;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
@@ -11,7 +12,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
 
     /// <summary>Writes the file and makes it durable under its final name.</summary>
     /// <returns>Null if the disk is full; the unfinished file is deleted.</returns>
-    public SnapshotFile? Save(SaveOrder order, long nowMs)
+    public SnapshotFile? Save(SaveJob order, long nowMs)
     {
         try
         {
@@ -30,10 +31,10 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
     }
 
     /// <summary>Limits how fast one snapshot is written.</summary>
-    private sealed class Pacer(RateLimit rate, Func<long, long>? waitUntil, SnapshotRoom room, long nowMs)
+    private sealed class Pacer(RateLimit rate, Func<long, long>? waitUntil, SnapshotSpace room, long nowMs)
     {
         /// <summary>Shorter waits are added up first, because on a busy machine the thread queues for a core after each.</summary>
-        private const long WaitMsMin = 20;
+        private const long MinWaitMs = 20;
 
         private long _nowMs = nowMs;
         private long _spent;
@@ -44,7 +45,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
             _spent = bytes;
             room.WrittenBytes = bytes;
             long waitMs = rate.WaitMs(_nowMs);
-            if (waitMs >= WaitMsMin && waitUntil is not null)
+            if (waitMs >= MinWaitMs && waitUntil is not null)
             {
                 _nowMs = waitUntil(_nowMs + waitMs);
             }

@@ -1,12 +1,13 @@
-using RaftStore.Kv;
-using RaftStore.Node.Pump;
+using RaftStore.Kv.Reads;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable one. Pump thread.</summary>
-internal sealed class SnapshotScheduler : PumpPart
+internal sealed class SnapshotScheduler : LoopComponent
 {
     /// <summary>How long to wait before the next snapshot if one failed for lack of space or was taken on a full disk. It also gives an operator time
     /// to free space.</summary>
@@ -32,13 +33,13 @@ internal sealed class SnapshotScheduler : PumpPart
     /// <summary>A burst ends after this much time without such a rate, in milliseconds.</summary>
     private const long BurstPauseMs = 1_000;
 
-    private readonly PumpContext _context;
+    private readonly LoopContext _context;
     private readonly Applier _applier;
     private readonly LogState _log;
     private readonly LogRetention _retention;
     private readonly SnapshotWorker _worker;
     private readonly Configuration _told;
-    private SaveOrder? _saving;
+    private SaveJob? _saving;
     private long _triedBytes = long.MaxValue;
     private long _savedSteps;
     private long _lookedSteps;
@@ -50,7 +51,7 @@ internal sealed class SnapshotScheduler : PumpPart
     private bool _isLatestDamaged;
 
     public SnapshotScheduler(
-        PumpContext context,
+        LoopContext context,
         Applier applier,
         LogState log,
         LogRetention retention,
@@ -97,7 +98,7 @@ internal sealed class SnapshotScheduler : PumpPart
         inputs.Add<StateCapture>(capture => _context.Answer(capture.Answer, Capture(ReaderKind.Backup)));
         inputs.Add<SnapshotSaved>(Take);
         inputs.Add<SnapshotNotSaved>(Take);
-        inputs.Add<SnapshotNeedsRoom>(needs => _awaited = (needs.NeededBytes, _context.NowMs + AwaitedMs));
+        inputs.Add<SnapshotNeedsSpace>(needs => _awaited = (needs.NeededBytes, _context.NowMs + AwaitedMs));
         inputs.Add<SnapshotDamaged>(Take);
         inputs.Add<LogDamaged>(Take);
     }
@@ -234,12 +235,12 @@ internal sealed class SnapshotScheduler : PumpPart
 
         _triedBytes = _applier.Store!.SnapshotBytes;
         _savedSteps = _applier.Store.Steps;
-        _saving = new SaveOrder(captured.Reader, captured.Metadata, RoomFor(_triedBytes));
+        _saving = new SaveJob(captured.Reader, captured.Metadata, RoomFor(_triedBytes));
         _worker.Enqueue(_saving);
     }
 
     /// <summary>The room for a snapshot of the present state, if it takes this many bytes.</summary>
-    private SnapshotRoom RoomFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
+    private SnapshotSpace RoomFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
     // Meanwhile a follower may have needed a newer snapshot. Then that one is still being written.
     private void Ended(SnapshotMetadata metadata)

@@ -1,6 +1,7 @@
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Roles;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
@@ -17,7 +18,7 @@ internal sealed class SnapshotSend(NodeId peer, long term, SnapshotFile file, in
     private const long AskMs = 200;
 
     /// <summary>Each further question waits twice as long, up to this. It also bounds how late the sender hears that the snapshot is installed.</summary>
-    private const long AskMsMax = 1_000;
+    private const long MaxAskMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If it is alive, the core will ask for a snapshot again.</summary>
     private const long SilentMs = 30_000;
@@ -87,7 +88,7 @@ internal sealed class SnapshotSend(NodeId peer, long term, SnapshotFile file, in
         if (_isAsking)
         {
             _questions.Enqueue(_nextOffset);
-            _askDelayMs = Math.Min(2 * _askDelayMs, AskMsMax);
+            _askDelayMs = Math.Min(2 * _askDelayMs, MaxAskMs);
             _isAsking = _isResent = false;
         }
         else

@@ -1,7 +1,8 @@
 using RaftStore.Node.Codec;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
@@ -15,7 +16,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     public bool CanSend(long nowMs) => rate.IsOpen(nowMs) && _sends.Exists(send => send.CanSend);
 
     /// <summary>Starts sending the newest snapshot, or reports failure if the follower has no use for it.</summary>
-    public void Begin(SendOrder order, long nowMs)
+    public void Begin(SendJob order, long nowMs)
     {
         _sends.RemoveAll(send => send.Peer == order.Peer);
         if (store.Latest is not SnapshotFile file || file.Metadata.LastIncluded.Index < order.LeastIndex)

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Measures how many cores are idle. Tells <see cref="ThreadScheduling"/> four times a second, and <see cref="WorkPlace"/> once.</summary>
+/// <summary>Measures how many cores are idle. Tells <see cref="ThreadScheduling"/> four times a second, and <see cref="InlinePolicy"/> once.</summary>
 internal sealed class IdleCores : IDisposable
 {
     private const int IntervalMs = 250;
@@ -13,7 +13,7 @@ internal sealed class IdleCores : IDisposable
     /// <summary>Ticks per second in <c>/proc/stat</c>.</summary>
     private const double TicksPerSecond = 100;
 
-    private readonly WorkPlace _place;
+    private readonly InlinePolicy _place;
     private readonly Func<int> _requests;
     private readonly ThreadScheduling _scheduling = new();
     private readonly Timer _timer;
@@ -27,7 +27,7 @@ internal sealed class IdleCores : IDisposable
     /// <summary>Starts measuring.</summary>
     /// <param name="place">Told once a second.</param>
     /// <param name="requests">Returns the number of pending requests; called on the thread pool.</param>
-    public IdleCores(WorkPlace place, Func<int> requests)
+    public IdleCores(InlinePolicy place, Func<int> requests)
     {
         _place = place;
         _requests = requests;

@@ -28,7 +28,7 @@ internal sealed class CompletionBatch
     private const int RunLength = 64;
 
     /// <summary>Maximum number of work items to keep for reuse.</summary>
-    private const int RunsKeptMax = 64;
+    private const int MaxRunsKept = 64;
 
     private readonly ConcurrentQueue<Run> _kept = new();
     private readonly List<ICompletion> _onPump = [];
@@ -120,7 +120,7 @@ internal sealed class CompletionBatch
             }
 
             _count = 0;
-            if (kept.Count < RunsKeptMax)
+            if (kept.Count < MaxRunsKept)
             {
                 kept.Enqueue(this);
             }

@@ -8,7 +8,7 @@ internal sealed class WaiterPool<T>(Func<WaiterPool<T>, T> make)
     where T : class
 {
     /// <summary>How many waiters to keep. More callers at once are rare, so any further waiters are left to the garbage collector.</summary>
-    private const int KeptMax = 4096;
+    private const int MaxKept = 4096;
 
     private readonly ConcurrentQueue<T> _kept = new();
     private int _count;
@@ -26,7 +26,7 @@ internal sealed class WaiterPool<T>(Func<WaiterPool<T>, T> make)
 
     public void Return(T waiter)
     {
-        if (Volatile.Read(ref _count) < KeptMax)
+        if (Volatile.Read(ref _count) < MaxKept)
         {
             Interlocked.Increment(ref _count);
             _kept.Enqueue(waiter);

@@ -6,10 +6,10 @@ namespace RaftStore.Node.Waiters;
 /// an entry that was replaced and its successor have the same index. Pump thread.</summary>
 internal sealed class WriteTable
 {
-    private const int SlotsMin = 1024;
+    private const int MinSlots = 1024;
 
     private readonly WaiterList<WriteWaiter> _inOrder = new();
-    private WriteWaiter?[] _slots = new WriteWaiter?[SlotsMin];
+    private WriteWaiter?[] _slots = new WriteWaiter?[MinSlots];
 
     public int Count => _inOrder.Count;
 

@@ -1,6 +1,6 @@
 using ProtoBuf;
 using ProtoBuf.Meta;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Node.Wire;
@@ -11,9 +11,9 @@ namespace RaftStore.Node.Wire;
 /// the generator skips all others.</remarks>
 #pragma warning disable PBN9001 // These attributes may still change in a later protobuf-net. The bytes cannot: golden tests hold them.
 [ProtoModel]
-[ProtoSerializable(typeof(PeerHello))]
-[ProtoSerializable(typeof(PeerWelcome))]
-[ProtoSerializable(typeof(FormationMessage))]
+[ProtoSerializable(typeof(HandshakeRequest))]
+[ProtoSerializable(typeof(HandshakeResponse))]
+[ProtoSerializable(typeof(BootstrapMessage))]
 [ProtoSerializable(typeof(SnapshotRecord))]
 [ProtoSerializable(typeof(ClusterStatusRequest))]
 [ProtoSerializable(typeof(ClusterStatusResponse))]

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
 
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Log;
 
 /// <summary>CRC-32C (Castagnoli), the checksum of every frame, batch and record. x64 and Arm compute it in hardware.</summary>
 public static class Crc32C

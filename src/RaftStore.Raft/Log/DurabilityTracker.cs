@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Log;
 
 /// <summary>Tracks which part of the log is on disk. A completion names its request. Entries truncated after that request was made do not become
 /// durable through it, even if other entries now have their indexes (the ABA problem of asynchronous disks).</summary>

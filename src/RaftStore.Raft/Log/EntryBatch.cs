@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
+using RaftStore.Raft.Membership;
 
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Log;
 
 /// <summary>The kind of an entry. Only the state machine knows what a command means.</summary>
 public enum EntryKind : byte
@@ -55,7 +56,7 @@ public sealed class EntryBatch
 
     /// <summary>The largest accepted batch: the largest value that can be configured (16 MiB), plus a key and the command's frame. A decoder refuses a
     /// longer one before it allocates anything.</summary>
-    public const int LengthBytesMax = (16 << 20) + (64 << 10);
+    public const int MaxLengthBytes = (16 << 20) + (64 << 10);
 
     /// <summary>A leader seals a batch before it grows beyond this; a larger entry travels alone. Up to this size a sync costs no more than for a small
     /// write.</summary>
@@ -124,7 +125,7 @@ public sealed class EntryBatch
             count++;
         }
 
-        Invariant.Check(length <= LengthBytesMax, $"a batch has {length} bytes, but the limit is {LengthBytesMax}");
+        Invariant.Check(length <= MaxLengthBytes, $"a batch has {length} bytes, but the limit is {MaxLengthBytes}");
         byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
         Span<byte> header = bytes;
         BinaryPrimitives.WriteUInt32LittleEndian(header[4..], (uint)length);
@@ -156,7 +157,7 @@ public sealed class EntryBatch
         }
 
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(start[4..]);
-        return length is >= HeaderBytes + EntryHeaderBytes and <= LengthBytesMax ? (int)length : -1;
+        return length is >= HeaderBytes + EntryHeaderBytes and <= MaxLengthBytes ? (int)length : -1;
     }
 
     /// <summary>Reads a batch and checks all of it: checksum, lengths and every entry. It keeps <paramref name="bytes"/>, so the caller must not change

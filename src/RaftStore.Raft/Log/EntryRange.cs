@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Log;
 
 /// <summary>A run of contiguous entries of one term.</summary>
 /// <param name="FirstIndex">The index of the first.</param>

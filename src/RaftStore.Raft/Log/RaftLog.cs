@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Log;
 
 /// <summary>The part of the log in memory: everything that is not both applied and durable here, plus a window of older batches for followers that are
 /// behind. The unit is the sealed batch.</summary>

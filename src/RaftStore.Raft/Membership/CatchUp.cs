@@ -1,4 +1,6 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Raft.Membership;
 
 /// <summary>Measures in rounds whether a learner keeps up (thesis §4.2.1). A round ends when the learner holds and has applied everything that the leader's log
 /// held when the round began. If the last round was shorter than an election timeout, the learner can become a voter without a gap.</summary>

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Membership;
 
 /// <summary>Who belongs to the cluster and who votes. Immutable. A configuration takes effect when it is appended to the log, not when it commits
 /// (thesis §4.1), and ends if its entry is truncated.</summary>

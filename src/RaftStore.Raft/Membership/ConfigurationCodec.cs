@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Membership;
 
 /// <summary>The bytes of a configuration: the same in the log, in snapshot files and on the wire.</summary>
 /// <remarks>
@@ -24,10 +24,10 @@ namespace RaftStore.Raft;
 public static class ConfigurationCodec
 {
     /// <summary>Maximum number of members. A larger number is nonsense, and would only cost every reader time.</summary>
-    public const int MembersMax = 1024;
+    public const int MaxMembers = 1024;
 
     /// <summary>Maximum length of a name or an address, in characters.</summary>
-    public const int TextLengthMax = 1024;
+    public const int MaxTextLength = 1024;
 
     private const byte Format = 1;
     private const int HeaderBytes = 8;
@@ -77,7 +77,7 @@ public static class ConfigurationCodec
         int count = BinaryPrimitives.ReadUInt16LittleEndian(bytes[2..]);
         NodeId nextId = new(BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]));
         bytes = bytes[HeaderBytes..];
-        if (count is 0 or > MembersMax)
+        if (count is 0 or > MaxMembers)
         {
             return null;
         }
@@ -184,6 +184,6 @@ public static class ConfigurationCodec
         }
 
         bytes = bytes[length..];
-        return text.Length <= TextLengthMax;
+        return text.Length <= MaxTextLength;
     }
 }

@@ -1,4 +1,6 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Log;
+
+namespace RaftStore.Raft.Membership;
 
 /// <summary>The configuration in force, and those at every entry that may still be truncated or go into a snapshot. A configuration takes effect with
 /// its entry, committed or not (thesis §4.1).</summary>

@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Membership;
 
 /// <summary>A member as the replicated configuration describes it.</summary>
 /// <param name="Id">Its id, unique over the life of the cluster.</param>

@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Membership;
 
 /// <summary>A request to change the members. One of the types below.</summary>
 public abstract record MembershipChange;

@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Quorum;
 
 /// <summary>Pure functions that compute majorities.</summary>
 internal static class Majority

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using RaftStore.Raft.Membership;
 
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Quorum;
 
 /// <summary>Counts the votes of one election. Each voter counts once, even if its answer arrives twice. While voters change, it counts in each majority
 /// it belongs to (thesis §4.3).</summary>

@@ -1,4 +1,6 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Raft.Reads;
 
 /// <summary>A leader's heartbeats, which confirm that it still led when a round began. They answer reads (thesis §6.4), and measure how long ago the
 /// leader had contact with a quorum.</summary>
@@ -19,7 +21,7 @@ internal sealed class Confirmations
     {
         _state = state;
         _replicator = replicator;
-        _reads = new ReadIndexQueue(state.Options.PendingReadsMax);
+        _reads = new ReadIndexQueue(state.Options.MaxPendingReads);
         _isAsking = follower => follower.Id == _asking ? 1 : 0;
         _isConfirmedByAsking = read =>
         {

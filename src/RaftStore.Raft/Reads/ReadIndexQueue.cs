@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Reads;
 
 /// <summary>A read whose leadership check has succeeded.</summary>
 /// <param name="From">Who asked: a follower, or the leader itself for its own reads.</param>
@@ -8,7 +8,7 @@ internal readonly record struct CheckedRead(NodeId From, ReadId Id, long Index);
 /// <summary>The reads that wait until this leader has shown that it still leads (thesis §6.4). A read joins the first confirmation round that starts
 /// after it arrived, never a running one: the answers to that may predate a newer leader that took over before the read began. A majority of answers to
 /// a round, or to a later one, confirms all its reads.</summary>
-internal sealed class ReadIndexQueue(int readsMax)
+internal sealed class ReadIndexQueue(int maxReads)
 {
     private readonly List<CheckedRead> _gathering = [];
     private readonly Queue<(long Round, CheckedRead Read)> _underWay = new();
@@ -26,7 +26,7 @@ internal sealed class ReadIndexQueue(int readsMax)
     /// <returns>False if too many are waiting.</returns>
     public bool TryAdd(NodeId from, ReadId id)
     {
-        if (Count >= readsMax)
+        if (Count >= maxReads)
         {
             return false;
         }

@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Reads;
 
 /// <summary>Reads that a follower has asked its leader to confirm and that are still unanswered.</summary>
 internal sealed class RemoteReads(CoreState state)
@@ -11,7 +11,7 @@ internal sealed class RemoteReads(CoreState state)
     /// <summary>Asks <paramref name="leader"/>. Fails the read at once if there is no leader or too many reads are waiting.</summary>
     public void Ask(ReadId id, NodeId leader)
     {
-        if (leader.IsNone || _asked.Count >= state.Options.PendingReadsMax)
+        if (leader.IsNone || _asked.Count >= state.Options.MaxPendingReads)
         {
             Fail(id);
             return;

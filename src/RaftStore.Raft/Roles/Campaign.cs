@@ -1,4 +1,6 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Quorum;
+
+namespace RaftStore.Raft.Roles;
 
 /// <summary>The common part of pre-votes and elections: ask every other voter, ask again those that do not answer, and stop when a majority has granted or
 /// the time is up.</summary>

@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Roles;
 
 /// <summary>Campaigns in a new term (thesis §3.4). Its own vote counts, and its requests are sent, only once that vote is durable. Otherwise it could
 /// crash and then vote for another node in the same term.</summary>

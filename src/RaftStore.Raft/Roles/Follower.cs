@@ -1,4 +1,7 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Reads;
+
+namespace RaftStore.Raft.Roles;
 
 /// <summary>Follows the leader of its term, or waits for one (Figure 2, rules for followers, and AppendEntries, receiver).</summary>
 internal sealed class Follower(CoreState state) : Role(state)

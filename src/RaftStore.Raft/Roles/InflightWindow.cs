@@ -1,7 +1,7 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Roles;
 
-/// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first: at most <see cref="RaftOptions.InflightBytesMax"/> bytes,
-/// except for a single larger batch, and at most <see cref="RaftOptions.InflightMessagesMax"/> messages that may still be on their way.</summary>
+/// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first: at most <see cref="RaftOptions.MaxInflightBytes"/> bytes,
+/// except for a single larger batch, and at most <see cref="RaftOptions.MaxInflightMessages"/> messages that may still be on their way.</summary>
 /// <remarks>A follower whose disk hangs acknowledges nothing, but it applies what is committed and says so. It still gets new entries until the bytes run
 /// out.</remarks>
 internal sealed class InflightWindow(RaftOptions options)
@@ -19,7 +19,7 @@ internal sealed class InflightWindow(RaftOptions options)
     public int OnTheWay => _onTheWay.Count;
 
     /// <summary>The maximum size of the next message in bytes; 0 or less if none may be sent. An empty window allows any size.</summary>
-    public long BytesFree => OnTheWay >= options.InflightMessagesMax ? 0 : options.InflightBytesMax - Bytes;
+    public long BytesFree => OnTheWay >= options.MaxInflightMessages ? 0 : options.MaxInflightBytes - Bytes;
 
     /// <summary>Records that a message with entries up to <paramref name="lastIndex"/> is sent.</summary>
     public void Add(long lastIndex, long bytes)

@@ -1,4 +1,8 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Reads;
+
+namespace RaftStore.Raft.Roles;
 
 /// <summary>Leads its term (Figure 2, rules for leaders).</summary>
 internal sealed class Leader : Role
@@ -198,7 +202,7 @@ internal sealed class Leader : Role
         }
 
         // The unapplied bytes drop to 0 whenever everything is applied, so even a single proposal above the limit gets its turn.
-        if (State.Log.UnappliedBytes > 0 && State.Log.UnappliedBytes + lengthBytes > State.Options.UnappliedBytesMax)
+        if (State.Log.UnappliedBytes > 0 && State.Log.UnappliedBytes + lengthBytes > State.Options.MaxUnappliedBytes)
         {
             return new ProposeResult(ProposeStatus.Overloaded, 0, 0);
         }

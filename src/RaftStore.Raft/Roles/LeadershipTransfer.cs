@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Roles;
 
 /// <summary>Hands leadership over (thesis §3.10): the leader takes no new proposals, sends the target the rest of the log, and asks it to campaign at
 /// once. If no other leader appears within a lower election timeout, the leader carries on.</summary>

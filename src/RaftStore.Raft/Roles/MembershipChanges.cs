@@ -1,4 +1,7 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Quorum;
+
+namespace RaftStore.Raft.Roles;
 
 /// <summary>The leader's part in membership changes (thesis ch. 4): which change may begin, which configuration it leads to, and what the leader does
 /// by itself. It ends joint configurations, and promotes learners that have caught up.</summary>
@@ -86,7 +89,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
             }
         }
 
-        if (InForce.Members.Length >= ConfigurationCodec.MembersMax)
+        if (InForce.Members.Length >= ConfigurationCodec.MaxMembers)
         {
             return (MembershipStatus.TooManyMembers, null, NodeId.None);
         }

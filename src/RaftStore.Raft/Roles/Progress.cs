@@ -1,4 +1,6 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Raft.Roles;
 
 /// <summary>What a leader knows about one follower, and how it sends to it.</summary>
 /// <remarks>
@@ -23,7 +25,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     private long _patienceMs = PatienceMinMs(options);
     private long _leftAtIndex = -1;
     private long _leftMs;
-    private long _termMax = long.MaxValue;
+    private long _maxTerm = long.MaxValue;
 
     public NodeId Id { get; } = id;
 
@@ -36,13 +38,13 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public long NextIndex { get; private set; } = nextIndex;
 
     /// <summary>While the log on disk is searched for the point where the logs match: the highest term that the entry there can have.</summary>
-    public long TermMax => State == ProgressState.Probe ? _termMax : long.MaxValue;
+    public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
     /// <summary>The last entry sent to it, or the PrevLog of a message without entries: the point it can be asked about.</summary>
     public EntryId Frontier { get; private set; }
 
     /// <summary>The entries read for it from the log on disk.</summary>
-    public BacklogWindow Backlog { get; } = new(options);
+    public LogFetchWindow Backlog { get; } = new(options);
 
     /// <summary>The messages in flight to it in Replicate.</summary>
     public InflightWindow Inflight { get; } = new(options);
@@ -146,7 +148,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     {
         long index = entry.Index;
         Frontier = Frontier.Index < index ? entry : Frontier;
-        long bytes = Math.Min(unacknowledged, options.InflightBytesMax - (_probe?.Bytes ?? 0));
+        long bytes = Math.Min(unacknowledged, options.MaxInflightBytes - (_probe?.Bytes ?? 0));
         if (bytes > 0)
         {
             Inflight.Add(index, bytes);
@@ -171,7 +173,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     {
         State = ProgressState.Probe;
         NextIndex = nextIndex;
-        _termMax = long.MaxValue;
+        _maxTerm = long.MaxValue;
         _probe = null;
         Inflight.Clear();
     }
@@ -180,7 +182,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public void BecomeProbeNotAfter(EntryId highest)
     {
         BecomeProbe(highest.Index + 1);
-        _termMax = highest.Term;
+        _maxTerm = highest.Term;
         Backlog.Clear();
     }
 

@@ -1,6 +1,9 @@
 using System.Runtime.InteropServices;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Quorum;
 
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Roles;
 
 /// <summary>Brings the followers' logs up to the leader's: it decides what to send to each one next, and learns from their answers (Figure 2, rules for
 /// leaders; thesis §3.5).</summary>
@@ -274,7 +277,7 @@ internal sealed class Replicator
     private long HasRoom(Progress follower)
     {
         bool hasAnswered = _state.NowMs - follower.LastContactMs <= 3L * _state.Options.HeartbeatIntervalMs;
-        return follower.Room.InLog && hasAnswered && !LacksMoreThan(_state.Options.InflightBytesMax, follower) ? 1 : 0;
+        return follower.Room.InLog && hasAnswered && !LacksMoreThan(_state.Options.MaxInflightBytes, follower) ? 1 : 0;
     }
 
     private bool LacksMoreThan(long bytes, Progress follower)
@@ -343,7 +346,7 @@ internal sealed class Replicator
         RaftLog? piece = follower.Backlog.From(follower.NextIndex);
         if (piece is null)
         {
-            Want(follower, new EntryId(follower.NextIndex - 1, follower.TermMax));
+            Want(follower, new EntryId(follower.NextIndex - 1, follower.MaxTerm));
         }
         else if (follower.Backlog.IsLow && piece.Last.Index < log.Base.Index)
         {
@@ -392,7 +395,7 @@ internal sealed class Replicator
 
     private int CountThatFits(RaftLog log, Progress follower, int place, out long bytes)
     {
-        long room = Math.Min(_state.Options.AppendBytesMax, follower.Inflight.BytesFree);
+        long room = Math.Min(_state.Options.MaxAppendBytes, follower.Inflight.BytesFree);
         int count = 0;
         bytes = 0;
         while (place + count < log.Count)

@@ -1,4 +1,6 @@
-namespace RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Raft.Roles;
 
 /// <summary>One role of Figure 3.3. An instance lives as long as the node plays that role in one term, and holds the state that only this role needs.
 /// Each input returns the role that continues: this one, or the next.</summary>

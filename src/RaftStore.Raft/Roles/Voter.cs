@@ -1,4 +1,4 @@
-namespace RaftStore.Raft;
+namespace RaftStore.Raft.Roles;
 
 /// <summary>Decides how a node votes. The rules are the same in every role; only whether the node is in contact with a leader depends on the role.</summary>
 internal static class Voter

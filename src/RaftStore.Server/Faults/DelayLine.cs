@@ -7,7 +7,7 @@ namespace RaftStore.Server.Faults;
 internal sealed class DelayLine : IDisposable
 {
     /// <summary>The most bytes that may wait. More are refused, as a full network buffer would.</summary>
-    public const long BytesMax = 64 << 20;
+    public const long MaxBytes = 64 << 20;
 
     private readonly object _gate = new();
     private readonly PriorityQueue<(Action Happen, int Bytes), (long DueMs, long Number)> _waiting = new();
@@ -32,7 +32,7 @@ internal sealed class DelayLine : IDisposable
     {
         lock (_gate)
         {
-            if (_isStopped || _bytes + bytes > BytesMax)
+            if (_isStopped || _bytes + bytes > MaxBytes)
             {
                 return false;
             }

@@ -1,5 +1,6 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Faults;

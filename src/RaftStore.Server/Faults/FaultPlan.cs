@@ -16,10 +16,10 @@ internal readonly record struct PeerFault(bool Drops, int DelayMs)
 internal sealed record FaultPlan
 {
     /// <summary>The longest delay of a frame, in milliseconds.</summary>
-    public const int DelayMsMax = 60_000;
+    public const int MaxDelayMs = 60_000;
 
     /// <summary>The longest delay of a log write, in milliseconds.</summary>
-    public const int LogStallMsMax = 600_000;
+    public const int MaxLogStallMs = 600_000;
 
     private static readonly ImmutableSortedDictionary<string, PeerFault> NoFaults = ImmutableSortedDictionary.Create<string, PeerFault>(StringComparer.Ordinal);
 
@@ -67,6 +67,6 @@ internal sealed record FaultPlan
 /// <param name="From">Senders, by name.</param>
 /// <param name="Fault">What happens to frames between them and this node; an empty fault clears the previous one.</param>
 /// <param name="LogStallMs">Delay of log writes, in milliseconds; null leaves it as it is.</param>
-/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.FactorMin"/> to <see cref="NodeClock.FactorMax"/>; null leaves it as it
+/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null leaves it as it
 /// is.</param>
 internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor);

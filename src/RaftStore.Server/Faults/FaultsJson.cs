@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Node;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Faults;
@@ -28,7 +28,7 @@ internal static class FaultsJson
     {
         FaultChange read = new([], [], default, null, null);
         bool hasFault = false;
-        Problem? refused = JsonBody.ReadObject(body, depthMax: 3, property =>
+        Problem? refused = JsonBody.ReadObject(body, maxDepth: 3, property =>
         {
             hasFault |= property.Name is "drop" or "delayMs";
             return Take(property, ref read);
@@ -71,18 +71,18 @@ internal static class FaultsJson
                 return null;
             case "drop":
                 return Malformed(property, "true or false");
-            case "delayMs" when TryReadNumber(value, FaultPlan.DelayMsMax, out int delayMs):
+            case "delayMs" when TryReadNumber(value, FaultPlan.MaxDelayMs, out int delayMs):
                 change = change with { Fault = change.Fault with { DelayMs = delayMs } };
                 return null;
             case "delayMs":
-                return Malformed(property, $"a whole number from 0 to {FaultPlan.DelayMsMax}, in milliseconds");
-            case "stallLogMs" when TryReadNumber(value, FaultPlan.LogStallMsMax, out int stallMs):
+                return Malformed(property, $"a whole number from 0 to {FaultPlan.MaxDelayMs}, in milliseconds");
+            case "stallLogMs" when TryReadNumber(value, FaultPlan.MaxLogStallMs, out int stallMs):
                 change = change with { LogStallMs = stallMs };
                 return null;
             case "stallLogMs":
-                return Malformed(property, $"a whole number from 0 to {FaultPlan.LogStallMsMax}, in milliseconds");
+                return Malformed(property, $"a whole number from 0 to {FaultPlan.MaxLogStallMs}, in milliseconds");
             case "tickFactor" when value.ValueKind == JsonValueKind.Number && value.TryGetDouble(out double factor)
-                && factor is >= NodeClock.FactorMin and <= NodeClock.FactorMax:
+                && factor is >= NodeClock.MinFactor and <= NodeClock.MaxFactor:
                 change = change with { TickFactor = factor };
                 return null;
             case "tickFactor":

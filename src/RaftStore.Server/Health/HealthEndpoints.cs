@@ -1,5 +1,5 @@
 using System.Text;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 

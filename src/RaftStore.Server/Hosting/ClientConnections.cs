@@ -29,18 +29,18 @@ internal sealed class ClientConnections
     private readonly ClientLimits _clients;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
-    private readonly UnreadAnswers _unread;
+    private readonly SlowClientLimiter _unread;
     private readonly ConnectionLimiter _metricsLimiter;
 
     /// <summary>Sets the limits by the settings, the memory and the files that the process may open.</summary>
     public ClientConnections(NodeHost host, NodeReadiness readiness, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
         (_host, _readiness, _clients, _settings, _log) = (host, readiness, clients, settings, loggers.CreateLogger("RaftStore.Http"));
-        _unread = new UnreadAnswers(UnreadAnswers.PlacesMaxFor(settings.MaxMemoryBytes));
+        _unread = new SlowClientLimiter(SlowClientLimiter.PlacesMaxFor(settings.MaxMemoryBytes));
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / 64 / StreamBytes, 512, 16 << 10);
-        int wanted = (int)Math.Min(settings.ConnectionsMax, settings.MaxMemoryBytes / 8 / ConnectionBytes);
-        int limit = OpenFiles.ConnectionsMax(wanted, OpenFiles.Count(), OpenFiles.Limits());
-        string source = limit < wanted ? "the limit on open files, ulimit -n" : wanted < settings.ConnectionsMax ? "--max-memory" : "--connection-limit";
+        int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
+        int limit = OpenFiles.MaxConnections(wanted, OpenFiles.Count(), OpenFiles.Limits());
+        string source = limit < wanted ? "the limit on open files, ulimit -n" : wanted < settings.MaxConnections ? "--max-memory" : "--connection-limit";
 
         // Kestrel's own limit counts each address of --listen separately, but they all share the memory and the open files.
         Limiter = new ConnectionLimiter(limit, source, _log);
@@ -92,7 +92,7 @@ internal sealed class ClientConnections
         using ConnectionPlace place = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
         if (ofClient is null)
         {
-            Limiter.NoteLimit("--client-connection-limit", _settings.ClientConnectionsMax, AddressOf(connection), _settings.ClientConnectionsMax);
+            Limiter.NoteLimit("--client-connection-limit", _settings.MaxClientConnections, AddressOf(connection), _settings.MaxClientConnections);
         }
 
         if (place.IsGranted)

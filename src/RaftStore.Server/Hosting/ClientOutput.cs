@@ -10,17 +10,17 @@ using RaftStore.Server.Limits;
 namespace RaftStore.Server.Hosting;
 
 /// <summary>Writes a connection's answers. If the server's buffer is full and it must wait for the client, the connection takes a place in
-/// <see cref="UnreadAnswers"/>; if no place is free, the connection is closed. Belongs to one connection.</summary>
+/// <see cref="SlowClientLimiter"/>; if no place is free, the connection is closed. Belongs to one connection.</summary>
 internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
 {
     private readonly ConnectionContext _connection;
     private readonly IDuplexPipe _transport;
-    private readonly UnreadAnswers _unread;
+    private readonly SlowClientLimiter _unread;
     private readonly ClientMeter? _meter;
     private long _unsent;
     private bool _isHurried;
 
-    private ClientOutput(ConnectionContext connection, UnreadAnswers unread, ClientMeter? meter, RecentClients recent)
+    private ClientOutput(ConnectionContext connection, SlowClientLimiter unread, ClientMeter? meter, RecentClients recent)
     {
         _meter = meter;
         _connection = connection;
@@ -56,7 +56,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
 
     /// <summary>Inserts itself between a new connection and the server.</summary>
     /// <returns>The connection's place, to dispose of when it ends; null if its client has too many connections.</returns>
-    public static IDisposable? Attach(ConnectionContext connection, UnreadAnswers unread, ClientLimits limits, RecentClients recent)
+    public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter unread, ClientLimits limits, RecentClients recent)
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientMeter? meter = limits.CountsBytes ? new ClientMeter(limits, client) : null;

@@ -18,7 +18,7 @@ internal static class ClientSockets
 
     /// <summary>How much unsent data the kernel buffers. Without a limit it takes 4 MiB per connection. With a larger limit, a slow reader counts as
     /// reading less often (every 22.8 s with 128 KiB).</summary>
-    private const int UnsentBytesMax = 32 << 10;
+    private const int MaxUnsentBytes = 32 << 10;
 
     // Linux constants, from netinet/tcp.h. Accepted connections inherit them from the listening socket.
     private const int ProtocolTcp = 6;
@@ -30,7 +30,7 @@ internal static class ClientSockets
     {
         Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
         SetPatience(socket, Patience);
-        Set(socket, TcpNotSentLowWater, UnsentBytesMax);
+        Set(socket, TcpNotSentLowWater, MaxUnsentBytes);
         return socket;
     }
 

@@ -16,7 +16,7 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
 
     private const int PollIntervalMs = 10;
 
-    private static readonly LogGate Floods = new(intervalMs: 10_000);
+    private static readonly LogThrottle Floods = new(intervalMs: 10_000);
 
     private ReadOnlySequence<byte> _read;
     private bool _isOverBudget;

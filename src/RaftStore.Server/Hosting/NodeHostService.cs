@@ -1,4 +1,4 @@
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Hosting;
@@ -22,7 +22,7 @@ internal sealed class NodeHostService(NodeHost host, HttpApi api, IHostApplicati
             host.AbandonStart();
 
             // Another node takes over while the last requests are answered, so that clients of the other nodes hardly notice.
-            _ = host.HandOverAsync();
+            _ = host.TransferLeadershipAsync();
             api.BeginStopping();
         });
         return Task.CompletedTask;
@@ -45,7 +45,7 @@ internal sealed class NodeHostService(NodeHost host, HttpApi api, IHostApplicati
             return;
         }
 
-        await host.HandOverAsync();
+        await host.TransferLeadershipAsync();
         await host.StopAsync(StopLimit);
         ServerLog.Stopped(_logger, host.Replica?.Status.Term ?? 0, host.Replica?.Status.AppliedIndex ?? 0);
     }

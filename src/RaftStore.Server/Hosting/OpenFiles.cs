@@ -15,7 +15,7 @@ internal static class OpenFiles
     /// <param name="open">Files that are open now. Each loaded library is one or two.</param>
     /// <param name="limits">The lines of <c>/proc/self/limits</c>; empty if there is no such file.</param>
     /// <returns><paramref name="wanted"/>, or fewer if the process may not open that many files.</returns>
-    public static int ConnectionsMax(int wanted, int open, IEnumerable<string> limits)
+    public static int MaxConnections(int wanted, int open, IEnumerable<string> limits)
     {
         // The runtime raises its soft limit to the hard one, which is the second column.
         string? hard = limits.FirstOrDefault(line => line.StartsWith(LineStart, StringComparison.Ordinal))?[LineStart.Length..]

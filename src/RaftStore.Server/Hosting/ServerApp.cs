@@ -5,9 +5,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Net.Http.Headers;
-using RaftStore.Kv;
-using RaftStore.Server.Etcd;
-using RaftStore.Server.Http;
+using RaftStore.Kv.Commands;
+using RaftStore.Server.Api.Etcd;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Security;
 using RaftStore.Server.Service;
@@ -20,22 +20,22 @@ namespace RaftStore.Server.Hosting;
 internal static class ServerApp
 {
     /// <summary>The longest request line. It has room for any key of 10 KiB; longer ones may need a transaction.</summary>
-    private const int RequestLineBytesMax = 32 << 10;
+    private const int MaxRequestLineBytes = 32 << 10;
 
-    private const int RequestHeaderBytesMax = 32 << 10;
-    private const int RequestHeadersMax = 100;
+    private const int MaxRequestHeaderBytes = 32 << 10;
+    private const int MaxRequestHeaders = 100;
 
     /// <summary>The most that is read ahead on a connection while a request is being answered, pipelined requests included.</summary>
-    private const int ReadAheadBytesMax = 16 << 10;
+    private const int MaxReadAheadBytes = 16 << 10;
 
     /// <summary>The least: what the server's buffers hold.</summary>
-    private const int ReadAheadBytesMin = 4 << 10;
+    private const int MinReadAheadBytes = 4 << 10;
 
     /// <summary>A process with little memory reads ahead so little that this many connections with unfinished requests fill a sixteenth of it.</summary>
     private const int UnfinishedRequests = 2000;
 
     /// <summary>Room for a key, and for what surrounds a value, in a gRPC message.</summary>
-    private const int MessageRoomBytes = 2 * KvCommand.KeyBytesMax;
+    private const int MessageRoomBytes = 2 * KvCommand.MaxKeyBytes;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
 
@@ -87,7 +87,7 @@ internal static class ServerApp
         builder.Services.AddSingleton<EtcdApi>();
         builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
         builder.Services.AddSingleton<HttpApi>();
-        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = KvCommand.ValueBytesMax + MessageRoomBytes);
+        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = KvCommand.MaxValueBytes + MessageRoomBytes);
         builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<StoreService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
         builder.Services.AddHostedService<NodeHostService>();
         builder.Services.AddHostedService(services => services.GetRequiredService<NodeQuota>());
@@ -104,7 +104,7 @@ internal static class ServerApp
         return app;
     }
 
-    private static long ReadAheadBytesFor(long memoryBytes) => Math.Clamp(memoryBytes / 16 / UnfinishedRequests, ReadAheadBytesMin, ReadAheadBytesMax);
+    private static long ReadAheadBytesFor(long memoryBytes) => Math.Clamp(memoryBytes / 16 / UnfinishedRequests, MinReadAheadBytes, MaxReadAheadBytes);
 
     private static void ConfigureLogging(WebApplicationBuilder builder)
     {
@@ -149,10 +149,10 @@ internal static class ServerApp
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;
         limits.Http2.MaxStreamsPerConnection = connections.MaxStreams;
-        limits.MaxRequestBodySize = settings.ValueBytesMax;
-        limits.MaxRequestLineSize = RequestLineBytesMax;
-        limits.MaxRequestHeadersTotalSize = RequestHeaderBytesMax;
-        limits.MaxRequestHeaderCount = RequestHeadersMax;
+        limits.MaxRequestBodySize = settings.MaxValueBytes;
+        limits.MaxRequestLineSize = MaxRequestLineBytes;
+        limits.MaxRequestHeadersTotalSize = MaxRequestHeaderBytes;
+        limits.MaxRequestHeaderCount = MaxRequestHeaders;
         limits.RequestHeadersTimeout = HeadersTimeout;
         limits.KeepAliveTimeout = ClientConnections.KeepAliveTimeout;
         limits.MinRequestBodyDataRate = SlowestRate;

@@ -1,6 +1,6 @@
 using System.Reflection;
 
-namespace RaftStore.Server;
+namespace RaftStore.Server.Hosting;
 
 /// <summary>The program's version.</summary>
 internal static class ServerVersion

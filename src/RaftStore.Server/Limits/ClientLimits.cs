@@ -15,8 +15,8 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
 
     private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
     private readonly PartitionedRateLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit));
-    private readonly PartitionedRateLimiter<ClientId>? _connections = Make(settings.ClientConnectionsMax, AtATime);
-    private readonly PartitionedRateLimiter<ClientId>? _watches = Make(settings.ClientWatchesMax, AtATime);
+    private readonly PartitionedRateLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
+    private readonly PartitionedRateLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
     private readonly PartitionedRateLimiter<ClientId> _strangers = Make(StrangerStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
 
     /// <summary>True if the bytes of each connection must be counted.</summary>

@@ -16,7 +16,7 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 
     private readonly Lock _gate = new();
     private readonly Dictionary<IPAddress, HashSet<Slot>> _byAddress = [];
-    private readonly LogGate _warnings = new(intervalMs: 10_000);
+    private readonly LogThrottle _warnings = new(intervalMs: 10_000);
     private long _closedCount;
 
     /// <summary>The most connections.</summary>

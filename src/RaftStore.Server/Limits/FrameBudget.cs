@@ -23,10 +23,10 @@ internal sealed class FrameBudget(int maxStreams)
     private const int HeaderBytes = 9;
     private const byte EndStreamFlag = 1;
     private const byte PaddedFlag = 8;
-    private const int PaddingBytesMax = 256;
+    private const int MaxPaddingBytes = 256;
 
     /// <summary>Room for every setting there is. A longer frame repeats them, and counts as several.</summary>
-    private const int SettingsBytesMax = 64;
+    private const int MaxSettingsBytes = 64;
 
     /// <summary>For each stream, a client may set a priority, open a window and cancel it, whatever the server sends.</summary>
     private const int RepliesPerStream = 3;
@@ -89,7 +89,7 @@ internal sealed class FrameBudget(int maxStreams)
         {
             _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
-            _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / SettingsBytesMax : 0;
+            _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
         }
 
         return !IsFlood;
@@ -118,7 +118,7 @@ internal sealed class FrameBudget(int maxStreams)
         switch ((FrameType)_header[3])
         {
             case FrameType.Data:
-                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : PaddingBytesMax) && (_header[4] & EndStreamFlag) == 0;
+                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes) && (_header[4] & EndStreamFlag) == 0;
             case FrameType.Headers when stream > _lastStream:
                 _lastStream = stream;
                 _replies -= RepliesPerStream;

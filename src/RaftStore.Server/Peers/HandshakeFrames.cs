@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
-using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Server.Peers;
 
@@ -11,7 +11,7 @@ namespace RaftStore.Server.Peers;
 /// Little-endian:
 /// <code>
 /// 0  u32  "RSP1" (0x31505352), to detect anything that is not a peer, such as an HTTP request 4  u32  length of the message in bytes 8  u32  CRC-32C of the
-/// message 12  the message: PeerHello, PeerWelcome or FormationMessage (RaftStore.Node)
+/// message 12  the message: HandshakeRequest, HandshakeResponse or BootstrapMessage (RaftStore.Node)
 /// </code>
 /// </remarks>
 internal static class HandshakeFrames
@@ -20,15 +20,15 @@ internal static class HandshakeFrames
     public const int HeaderBytes = 12;
 
     /// <summary>The longest hello or welcome, in bytes; a valid one has less than a thousand.</summary>
-    public const int HelloBytesMax = 4 << 10;
+    public const int MaxHelloBytes = 4 << 10;
 
     private const uint Magic = 0x31505352;
 
     /// <summary>Encodes a hello with its header.</summary>
-    public static byte[] Encode(PeerHello hello) => Encode(ProtobufMessages.Encode(hello));
+    public static byte[] Encode(HandshakeRequest hello) => Encode(ProtobufMessages.Encode(hello));
 
     /// <summary>Encodes a welcome with its header.</summary>
-    public static byte[] Encode(PeerWelcome welcome) => Encode(ProtobufMessages.Encode(welcome));
+    public static byte[] Encode(HandshakeResponse welcome) => Encode(ProtobufMessages.Encode(welcome));
 
     /// <summary>Puts the header in front of a message.</summary>
     public static byte[] Encode(ReadOnlySpan<byte> message)
@@ -43,12 +43,12 @@ internal static class HandshakeFrames
 
     /// <summary>Reads one message.</summary>
     /// <param name="socket">The connection.</param>
-    /// <param name="lengthMax">The longest message accepted, in bytes.</param>
+    /// <param name="maxLength">The longest message accepted, in bytes.</param>
     /// <param name="timeoutMs">Time limit for the whole message; bytes that trickle in do not extend it.</param>
     /// <returns>Null if the other side closed before the first byte.</returns>
     /// <exception cref="HandshakeException">The bytes are not a message, or did not arrive in time.</exception>
     /// <exception cref="System.Net.Sockets.SocketException">The connection broke.</exception>
-    public static byte[]? Read(PeerSocket socket, int lengthMax, int timeoutMs)
+    public static byte[]? Read(PeerSocket socket, int maxLength, int timeoutMs)
     {
         long deadlineMs = Environment.TickCount64 + timeoutMs;
         byte[] header = new byte[HeaderBytes];
@@ -69,9 +69,9 @@ internal static class HandshakeFrames
         }
 
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4));
-        if (length > lengthMax)
+        if (length > maxLength)
         {
-            throw new HandshakeException($"a message of {length} bytes is longer than {lengthMax}");
+            throw new HandshakeException($"a message of {length} bytes is longer than {maxLength}");
         }
 
         byte[] message = new byte[length];
@@ -83,14 +83,14 @@ internal static class HandshakeFrames
 
     /// <summary>Reads a hello.</summary>
     /// <exception cref="HandshakeException">The message is not a hello.</exception>
-    public static PeerHello? ReadHello(PeerSocket socket, int timeoutMs) =>
-        Read(socket, HelloBytesMax, timeoutMs) is { } bytes ? Parse<PeerHello>(bytes) : null;
+    public static HandshakeRequest? ReadHello(PeerSocket socket, int timeoutMs) =>
+        Read(socket, MaxHelloBytes, timeoutMs) is { } bytes ? Parse<HandshakeRequest>(bytes) : null;
 
     /// <summary>Reads the answer to a hello.</summary>
     /// <exception cref="HandshakeException">The message is not an answer, or the other side closed without one.</exception>
-    public static PeerWelcome ReadWelcome(PeerSocket socket, int timeoutMs, int lengthMax = HelloBytesMax) =>
-        Read(socket, lengthMax, timeoutMs) is { } bytes
-            ? Parse<PeerWelcome>(bytes)
+    public static HandshakeResponse ReadWelcome(PeerSocket socket, int timeoutMs, int maxLength = MaxHelloBytes) =>
+        Read(socket, maxLength, timeoutMs) is { } bytes
+            ? Parse<HandshakeResponse>(bytes)
             : throw new HandshakeException("the connection was closed without an answer");
 
     private static T Parse<T>(byte[] bytes)

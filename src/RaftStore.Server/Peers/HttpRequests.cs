@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Peers;
@@ -8,10 +8,10 @@ namespace RaftStore.Server.Peers;
 /// <summary>Answers HTTP clients that use the peer port by mistake, so that they see more than a closed connection.</summary>
 internal static class HttpRequests
 {
-    private const int MethodLengthMax = 7;
+    private const int MaxMethodLength = 7;
 
     /// <summary>How many bytes of a request to read before the connection is closed. Closing it earlier could discard the answer.</summary>
-    private const int DrainedBytesMax = 64 << 10;
+    private const int MaxDrainedBytes = 64 << 10;
 
     private static readonly byte[] Answer = Format();
 
@@ -19,7 +19,7 @@ internal static class HttpRequests
     public static bool IsStartOfOne(ReadOnlySpan<byte> bytes)
     {
         int space = bytes.IndexOf((byte)' ');
-        return space is >= 3 and <= MethodLengthMax && !bytes[..space].ContainsAnyExceptInRange((byte)'A', (byte)'Z');
+        return space is >= 3 and <= MaxMethodLength && !bytes[..space].ContainsAnyExceptInRange((byte)'A', (byte)'Z');
     }
 
     /// <summary>Tells the client that this is the wrong port.</summary>
@@ -28,7 +28,7 @@ internal static class HttpRequests
     {
         socket.SendAll(Answer, (int)Math.Max(1, deadlineMs - Environment.TickCount64));
         Span<byte> rest = stackalloc byte[4 << 10];
-        for (int drained = 0; drained < DrainedBytesMax && deadlineMs - Environment.TickCount64 is > 0 and var leftMs;)
+        for (int drained = 0; drained < MaxDrainedBytes && deadlineMs - Environment.TickCount64 is > 0 and var leftMs;)
         {
             int count = socket.Receive(rest, (int)leftMs);
             if (count <= 0)

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Server.Peers;
 
@@ -8,18 +9,18 @@ namespace RaftStore.Server.Peers;
 /// So it also asks the members that it knows for their lists. Any thread may use it; it blocks.</summary>
 internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
-    /// <summary>Room for <see cref="ConfigurationCodec.MembersMax"/> members with the longest names and addresses.</summary>
-    public const int AnswerBytesMax = 4 << 20;
+    /// <summary>Room for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
+    public const int MaxAnswerBytes = 4 << 20;
 
     private readonly Lock _asking = new();
     private volatile Configuration[] _heard = [];
     private long _nextRoundMs;
 
     /// <summary>The sender of a hello as this node's own lists have it; null if they have no member with that id and name.</summary>
-    public Member? FindKnown(PeerHello hello) => Find(hello, transport.Members) ?? Find(hello, transport.Newest);
+    public Member? FindKnown(HandshakeRequest hello) => Find(hello, transport.Members) ?? Find(hello, transport.Newest);
 
     /// <summary>Whether a sender that this node does not know may speak as a member. Without TLS it may, because it could as well use a known name.</summary>
-    public bool Admits(PeerSocket socket, PeerHello hello)
+    public bool Admits(PeerSocket socket, HandshakeRequest hello)
     {
         if (sockets.Credentials is null || sockets.TrustedNames.Any(socket.HasName))
         {
@@ -44,7 +45,7 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
             && lists.Any(list => Find(hello, list) is { } member && socket.IsOf(member.Name, member.PeerAddress));
     }
 
-    private static Member? Find(PeerHello hello, Configuration list) =>
+    private static Member? Find(HandshakeRequest hello, Configuration list) =>
         list.Find(new NodeId(hello.SenderId)) is { } member && member.Name == hello.SenderName ? member : null;
 
     private void AskAllIfDue()
@@ -63,13 +64,13 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
     private Configuration? Ask(Member member, string address)
     {
         PeerIdentity self = transport.Self;
-        PeerHello question = HandshakeRules.MakeHello(self, member, default) with { Channel = HelloChannel.Inquiry };
+        HandshakeRequest question = HandshakeRules.MakeHello(self, member, default) with { Channel = HelloChannel.Inquiry };
         try
         {
             using PeerSocket socket = sockets.Connect(address, limits.ConnectTimeoutMs);
             socket.CheckIsOf(member.Name, member.PeerAddress);
             socket.SendAll(HandshakeFrames.Encode(question), limits.ConnectTimeoutMs);
-            PeerWelcome answer = HandshakeFrames.ReadWelcome(socket, limits.ConnectTimeoutMs, AnswerBytesMax);
+            HandshakeResponse answer = HandshakeFrames.ReadWelcome(socket, limits.ConnectTimeoutMs, MaxAnswerBytes);
             HandshakeRules.CheckWelcome(answer, question);
             return ConfigurationCodec.TryDecode(answer.Members);
         }

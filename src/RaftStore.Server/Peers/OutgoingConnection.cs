@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using RaftStore.Node;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Server.Peers;
 
@@ -17,8 +18,8 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly Lock _gate = new();
     private readonly AutoResetEvent _wake = new(initialState: false);
     private readonly SendQueue _queue;
-    private readonly List<ArraySegment<byte>> _directPieces = new(PeerSocket.GatherMax);
-    private readonly List<ArraySegment<byte>> _pieces = new(PeerSocket.GatherMax);
+    private readonly List<ArraySegment<byte>> _directPieces = new(PeerSocket.MaxGather);
+    private readonly List<ArraySegment<byte>> _pieces = new(PeerSocket.MaxGather);
     private readonly Member _peer;
     private readonly PeerChannel _channel;
     private readonly Func<IReadOnlyList<string>> _addresses;
@@ -56,7 +57,7 @@ internal sealed class OutgoingConnection : IDisposable
         _meter = setting.Sockets.Meter;
         _events = setting.Events;
         _log = setting.Log;
-        _queue = new SendQueue(PeerLimits.QueueBytesMax(channel));
+        _queue = new SendQueue(PeerLimits.MaxQueueBytes(channel));
         _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
     }
 
@@ -75,7 +76,7 @@ internal sealed class OutgoingConnection : IDisposable
                 return false;
             }
 
-            bool isAlone = _queue.Count == 1 && !_isSending && frame.LengthBytes <= _limits.DirectBytesMax;
+            bool isAlone = _queue.Count == 1 && !_isSending && frame.LengthBytes <= _limits.MaxDirectBytes;
             if (isAlone)
             {
                 _queue.Gather(_directPieces);
@@ -144,7 +145,7 @@ internal sealed class OutgoingConnection : IDisposable
 
     private void Run()
     {
-        RedialDelay delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, Random.Shared.NextDouble);
+        Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, Random.Shared.NextDouble);
         int attempt = 0;
         while (!IsStopped)
         {
@@ -199,7 +200,7 @@ internal sealed class OutgoingConnection : IDisposable
         lock (_gate)
         {
             _isSending = true;
-            _queue.TryAdd(new PeerFrame(FrameCutter.KeepAlive, []));
+            _queue.TryAdd(new PeerFrame(FrameSplitter.KeepAlive, []));
             _queue.Gather(_pieces);
         }
 
@@ -237,7 +238,7 @@ internal sealed class OutgoingConnection : IDisposable
 
                 if (!wasWoken && _queue.Count == 0)
                 {
-                    _queue.TryAdd(new PeerFrame(FrameCutter.KeepAlive, []));
+                    _queue.TryAdd(new PeerFrame(FrameSplitter.KeepAlive, []));
                 }
 
                 _isSending = _queue.Count > 0;

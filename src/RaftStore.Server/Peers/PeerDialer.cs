@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using RaftStore.Node;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Security;
 
 namespace RaftStore.Server.Peers;
@@ -38,7 +39,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         return trial is not null;
     }
 
-    private PeerSocket? TryGreet(string address, PeerHello hello)
+    private PeerSocket? TryGreet(string address, HandshakeRequest hello)
     {
         PeerSocket? socket = null;
         try
@@ -46,8 +47,8 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             socket = setting.Sockets.Connect(address, setting.Limits.ConnectTimeoutMs);
             socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
             socket.SendAll(HandshakeFrames.Encode(hello), setting.Limits.HandshakeTimeoutMs);
-            PeerWelcome welcome = HandshakeFrames.ReadWelcome(socket, setting.Limits.HandshakeTimeoutMs,
-                hello.Channel == HelloChannel.Inquiry ? MemberCheck.AnswerBytesMax : HandshakeFrames.HelloBytesMax);
+            HandshakeResponse welcome = HandshakeFrames.ReadWelcome(socket, setting.Limits.HandshakeTimeoutMs,
+                hello.Channel == HelloChannel.Inquiry ? MemberCheck.MaxAnswerBytes : HandshakeFrames.MaxHelloBytes);
             HandshakeRules.CheckWelcome(welcome, hello);
             setting.LearnClientAddress(peer.Id, welcome.ClientAddress);
             _lastTrouble = null;

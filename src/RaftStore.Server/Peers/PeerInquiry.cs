@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Server.Peers;
@@ -7,8 +7,8 @@ namespace RaftStore.Server.Peers;
 /// <summary>Asks the node at an address who it is: one connection, one question, one answer. It blocks.</summary>
 internal static class PeerInquiry
 {
-    /// <summary>The longest answer, in bytes: room for <see cref="FormationCodec.FoundersMax"/> founders with the longest names and addresses.</summary>
-    public const int AnswerBytesMax = 16 << 10;
+    /// <summary>The longest answer, in bytes: room for <see cref="BootstrapCodec.MaxFounders"/> founders with the longest names and addresses.</summary>
+    public const int MaxAnswerBytes = 16 << 10;
 
     /// <summary>Asks.</summary>
     /// <param name="asker">This node.</param>
@@ -18,11 +18,11 @@ internal static class PeerInquiry
     /// <exception cref="SocketException">Nobody answers there, or the name is unknown.</exception>
     /// <exception cref="HandshakeException">The answer is not from a node, or from one that this version does not understand.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
-    public static NodeSighting Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
+    public static PeerInfo Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
         using PeerSocket socket = sockets.Connect(address, timeoutMs);
         socket.SendAll(HandshakeFrames.Encode(HandshakeRules.MakeInquiry(asker)), timeoutMs);
-        NodeSighting node = Introduction.Read(HandshakeFrames.ReadWelcome(socket, timeoutMs, AnswerBytesMax));
+        PeerInfo node = Introduction.Read(HandshakeFrames.ReadWelcome(socket, timeoutMs, MaxAnswerBytes));
         bool needsStatedHost = !socket.IsOf(node.Name, address) && socket.IsOf(node.Name, node.PeerAddress);
         socket.CheckIsOf(node.Name, needsStatedHost && LeadsTo(node.PeerAddress, address) ? node.PeerAddress : address);
         return node;

@@ -4,7 +4,7 @@ using RaftStore.Node.Handshakes;
 namespace RaftStore.Server.Peers;
 
 /// <summary>Listens on the peer port. Each connection gets its own thread, for the handshake and everything after it.</summary>
-/// <remarks><see cref="PeerLimits.HandshakesMax"/> limits how many connections may be in their handshake at once. Later, <see cref="PeerReception"/> keeps
+/// <remarks><see cref="PeerLimits.MaxHandshakes"/> limits how many connections may be in their handshake at once. Later, <see cref="PeerAcceptor"/> keeps
 /// one connection for each member and channel.</remarks>
 internal sealed class PeerListener : IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class PeerListener : IDisposable
     /// <summary>Those in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
     private readonly List<PeerSocket> _handshaking = [];
     private readonly Socket _socket;
-    private readonly PeerReception _reception;
+    private readonly PeerAcceptor _reception;
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
     private readonly ILogger _log;
@@ -36,7 +36,7 @@ internal sealed class PeerListener : IDisposable
     /// <param name="log">Where to log.</param>
     /// <param name="onFatal">Called from any thread if the node has failed.</param>
     /// <exception cref="IOException">The address cannot be bound.</exception>
-    public PeerListener(string address, PeerReception reception, PeerLimits limits, PeerSockets sockets, ILogger log, Action<Exception> onFatal)
+    public PeerListener(string address, PeerAcceptor reception, PeerLimits limits, PeerSockets sockets, ILogger log, Action<Exception> onFatal)
     {
         _reception = reception;
         _limits = limits;
@@ -128,7 +128,7 @@ internal sealed class PeerListener : IDisposable
         PeerSocket? oldest = null;
         lock (_gate)
         {
-            if (_handshaking.Count == PeerLimits.HandshakesMax)
+            if (_handshaking.Count == PeerLimits.MaxHandshakes)
             {
                 oldest = _handshaking[0];
                 _handshaking.RemoveAt(0);
@@ -141,7 +141,7 @@ internal sealed class PeerListener : IDisposable
         if (oldest is not null)
         {
             oldest.Dispose();
-            _reception.NoteRefusal(oldest.Remote, $"it was the oldest of {PeerLimits.HandshakesMax} connections with an unfinished handshake");
+            _reception.NoteRefusal(oldest.Remote, $"it was the oldest of {PeerLimits.MaxHandshakes} connections with an unfinished handshake");
         }
 
         Thread thread = new(() => Serve(socket), maxStackSize: 256 << 10) { IsBackground = true, Name = $"from {socket.Remote}" };

@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Server.Peers;
@@ -7,7 +7,7 @@ namespace RaftStore.Server.Peers;
 /// <summary>The result of asking who is at an address.</summary>
 /// <param name="Node">The node that answered; null if there is none that this version understands.</param>
 /// <param name="Trouble">Why <paramref name="Node"/> is null; otherwise empty.</param>
-internal readonly record struct PeerProbe(NodeSighting? Node, string Trouble)
+internal readonly record struct PeerProbe(PeerInfo? Node, string Trouble)
 {
     /// <summary>Asks. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
     public static async Task<PeerProbe> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)

@@ -10,11 +10,11 @@ namespace RaftStore.Server.Peers;
 internal sealed class PeerSocket : IDisposable
 {
     /// <summary>The most pieces in one send; up to this number the runtime allocates nothing.</summary>
-    public const int GatherMax = 16;
+    public const int MaxGather = 16;
 
     private readonly Socket _socket;
     private readonly PeerMeter _meter;
-    private PeerCipher? _cipher;
+    private PeerTlsStream? _cipher;
     private CancellationTokenRegistration _distrusting;
 
     /// <summary>A copy of the socket's own setting: reading that is a system call.</summary>
@@ -73,7 +73,7 @@ internal sealed class PeerSocket : IDisposable
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Encrypt(TlsFiles certificates, bool isServer, int timeoutMs)
     {
-        _cipher = new PeerCipher(this, certificates, isServer, timeoutMs);
+        _cipher = new PeerTlsStream(this, certificates, isServer, timeoutMs);
         _distrusting = _cipher.Distrusted.Register(ShutDown);
     }
 
@@ -116,13 +116,13 @@ internal sealed class PeerSocket : IDisposable
 
     /// <summary>Sends as much as the kernel accepts without blocking. Only for a connection made by <see cref="Connect"/>. If it does not send everything, the
     /// next call must begin with the same bytes.</summary>
-    /// <param name="pieces">At most <see cref="GatherMax"/>.</param>
+    /// <param name="pieces">At most <see cref="MaxGather"/>.</param>
     /// <param name="broke">True if the connection broke.</param>
     /// <returns>The number of bytes sent.</returns>
     public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke) =>
         _cipher is { } cipher ? cipher.TrySend(pieces, out broke) : TrySendPlain(pieces, out broke);
 
-    /// <summary><see cref="Receive"/> for <see cref="PeerCipher"/>.</summary>
+    /// <summary><see cref="Receive"/> for <see cref="PeerTlsStream"/>.</summary>
     internal int ReceivePlain(Span<byte> target, int timeoutMs)
     {
         SocketError error;
@@ -160,7 +160,7 @@ internal sealed class PeerSocket : IDisposable
         return count;
     }
 
-    /// <summary><see cref="SendAll"/> for <see cref="PeerCipher"/>.</summary>
+    /// <summary><see cref="SendAll"/> for <see cref="PeerTlsStream"/>.</summary>
     internal void SendAllPlain(ReadOnlySpan<byte> source, int timeoutMs)
     {
         while (!source.IsEmpty)
@@ -181,7 +181,7 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary><see cref="TrySend"/> for <see cref="PeerCipher"/>.</summary>
+    /// <summary><see cref="TrySend"/> for <see cref="PeerTlsStream"/>.</summary>
     internal int TrySendPlain(ReadOnlyMemory<byte> bytes, out bool broke)
     {
         try

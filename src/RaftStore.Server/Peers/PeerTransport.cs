@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using RaftStore.Node;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Server.Peers;
 
@@ -19,7 +20,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private const int Channels = 3;
 
     /// <summary>The most nodes to answer that are not members here; more than will join while one node is away.</summary>
-    private const int GuestsMax = 16;
+    private const int MaxGuests = 16;
 
     private readonly Lock _gate = new();
     private readonly Func<Configuration> _members;
@@ -29,7 +30,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private readonly ILogger _log;
     private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
     private readonly Timer _farewells;
-    private readonly FrameRoom _guestRoom = new(PeerLimits.GuestFrameBytesMax);
+    private readonly FrameMemoryLimit _guestRoom = new(PeerLimits.MaxGuestFrameBytes);
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
     private ImmutableSortedDictionary<NodeId, string> _clientAddresses;
@@ -165,8 +166,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         LearnPeerAddress(from.Id, from.PeerAddress);
         ProbePeer(from.Id);
         PeerLog.Accepted(_log, from.Name, from.Id, StandingOf(from.Id), channel, socket.Remote);
-        GuestPace pace = new();
-        using FrameCutter cutter = new(Receive, PeerLimits.FrameBytesMax(channel), isGuest ? _guestRoom : null);
+        NonMemberThrottle pace = new();
+        using FrameSplitter cutter = new(Receive, PeerLimits.MaxFrameBytes(channel), isGuest ? _guestRoom : null);
         string? error = ReadFrames(socket, cutter, KeepPace, out string why);
         if (error is not null)
         {
@@ -281,7 +282,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
     private bool TryWelcome(Member stranger)
     {
-        if (stranger.PeerAddress.Length == 0 || _links.Values.Count(link => link.IsGuest) >= GuestsMax)
+        if (stranger.PeerAddress.Length == 0 || _links.Values.Count(link => link.IsGuest) >= MaxGuests)
         {
             return false;
         }
@@ -314,7 +315,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <returns>What is wrong with the bytes, or null if the connection simply ended.</returns>
-    private string? ReadFrames(PeerSocket socket, FrameCutter cutter, Action keepPace, out string why)
+    private string? ReadFrames(PeerSocket socket, FrameSplitter cutter, Action keepPace, out string why)
     {
         try
         {

@@ -1,11 +1,11 @@
 using System.Runtime.InteropServices;
 using RaftStore.Node;
-using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Server.Peers;
 
 /// <summary>Frames waiting to be sent on one connection, in order, limited in bytes. The first one may be sent in part. One thread at a time.</summary>
-internal sealed class SendQueue(int bytesMax)
+internal sealed class SendQueue(int maxBytes)
 {
     private readonly Queue<PeerFrame> _frames = new();
     private int _sentOfFirst;
@@ -20,7 +20,7 @@ internal sealed class SendQueue(int bytesMax)
     public bool TryAdd(PeerFrame frame)
     {
         int length = frame.LengthBytes;
-        if (_frames.Count > 0 && Bytes + length > bytesMax)
+        if (_frames.Count > 0 && Bytes + length > maxBytes)
         {
             return false;
         }
@@ -30,7 +30,7 @@ internal sealed class SendQueue(int bytesMax)
         return true;
     }
 
-    /// <summary>Returns the next bytes to send without copying them, in at most <see cref="PeerSocket.GatherMax"/> pieces.</summary>
+    /// <summary>Returns the next bytes to send without copying them, in at most <see cref="PeerSocket.MaxGather"/> pieces.</summary>
     public void Gather(List<ArraySegment<byte>> pieces)
     {
         pieces.Clear();
@@ -82,7 +82,7 @@ internal sealed class SendQueue(int bytesMax)
             return true;
         }
 
-        if (pieces.Count == PeerSocket.GatherMax)
+        if (pieces.Count == PeerSocket.MaxGather)
         {
             return false;
         }

@@ -3,9 +3,10 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using RaftStore.Kv;
 using RaftStore.Kvctl.Output;
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Server.Settings;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Recovery;
 
@@ -84,7 +85,7 @@ internal static class RecoverCommand
         }
 
         using DataDirectory directory = DataDirectory.Open(files, path);
-        SurvivingState state = SurvivingState.Read(files, directory, beforeIndex ?? long.MaxValue);
+        QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
         if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index)
         {
             throw new SettingsException(string.Create(CultureInfo.InvariantCulture,

@@ -1,6 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kvctl.Output;
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 
 namespace RaftStore.Server.Recovery;
 
@@ -8,7 +8,7 @@ namespace RaftStore.Server.Recovery;
 internal static class RecoveryReport
 {
     /// <summary>Writes the report.</summary>
-    public static void Write(TextWriter output, string path, SurvivingState state, NewCluster plan)
+    public static void Write(TextWriter output, string path, QuorumLossRecovery state, NewCluster plan)
     {
         KvView view = state.Store.Current;
         output.WriteLine($"data directory   {path}");
@@ -78,7 +78,7 @@ internal static class RecoveryReport
             + "of the other members again afterwards: they belong to the old cluster.");
     }
 
-    private static void WriteSkipped(TextWriter output, SurvivingState state)
+    private static void WriteSkipped(TextWriter output, QuorumLossRecovery state)
     {
         long first = state.Skipped[0].Id.Index;
         long count = state.Last.Index - first + 1;
@@ -97,7 +97,7 @@ internal static class RecoveryReport
         }
     }
 
-    private static void WriteDoubts(TextWriter output, SurvivingState state)
+    private static void WriteDoubts(TextWriter output, QuorumLossRecovery state)
     {
         long doubtful = state.Last.Index - state.CommitIndex;
         if (doubtful == 1)

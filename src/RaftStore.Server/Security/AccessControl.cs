@@ -1,9 +1,9 @@
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Kv;
-using RaftStore.Server.Etcd;
+using RaftStore.Kv.Auth;
+using RaftStore.Server.Api.Etcd;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Hosting;
-using RaftStore.Server.Http;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Service;
 
@@ -80,11 +80,11 @@ internal sealed class AccessControl(Authenticator authenticator, Permissions per
     }
 
     /// <summary>Health checks get through whatever else a client does, and so does administration by those who have the right to it. The lowest bits of
-    /// <see cref="Right"/> are those of <see cref="AdminRights"/>.</summary>
+    /// <see cref="Right"/> are those of <see cref="AdminPermissions"/>.</summary>
     private bool IsLimited(ApiRoute route, in Caller caller)
     {
         // An operator who changes members must also be able to see them.
-        Right admin = route.Name is "status" or "cluster" && caller.IsKnown ? Right.Members : route.Right & (Right)AdminRights.All;
+        Right admin = route.Name is "status" or "cluster" && caller.IsKnown ? Right.Members : route.Right & (Right)AdminPermissions.All;
         return !route.IsUnlimited && (admin == Right.None || permissions.Check(new ServiceCall(caller, admin)) is not null);
     }
 

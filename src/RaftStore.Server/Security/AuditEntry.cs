@@ -1,4 +1,6 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Server.Security;
 
@@ -11,10 +13,10 @@ namespace RaftStore.Server.Security;
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
     /// <summary>How many keys or ranges a line names. A request with more has further lines before its last, with the outcome <c>continued</c>.</summary>
-    private const int KeysMax = KvTransaction.MaxPlainTotal;
+    private const int MaxKeys = KvTransaction.MaxPlainTotal;
 
     /// <summary>Paths and names are cut after this many characters, because a stranger may have chosen them.</summary>
-    private const int TextLengthMax = 200;
+    private const int MaxTextLength = 200;
 
     private readonly List<AuditedKeys> _keys = [];
     private string? _about;
@@ -32,7 +34,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 
     /// <summary>These rights, which note every key that they are asked for.</summary>
     /// <param name="revision">The revision that is read; 0 for none.</param>
-    public AccountRights Telling(AccountRights rights, long revision)
+    public AccountPermissions Telling(AccountPermissions rights, long revision)
     {
         NoteRevision(revision);
         return rights.Telling(Note);
@@ -64,7 +66,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         }
     }
 
-    private static string Cut(string text) => text.Length <= TextLengthMax ? text : string.Concat(text.EnumerateRunes().Take(TextLengthMax)) + "…";
+    private static string Cut(string text) => text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
 
     private void Note(KeyRange keys, KeyAccess access)
     {
@@ -77,7 +79,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
             return;
         }
 
-        if (_keys.Count == KeysMax)
+        if (_keys.Count == MaxKeys)
         {
             Write("continued");
             _isWritten = false;

@@ -3,7 +3,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
 using System.Threading.RateLimiting;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 
@@ -13,10 +13,10 @@ namespace RaftStore.Server.Security;
 internal sealed class AuditLog : IAsyncDisposable
 {
     /// <summary>How many full files are kept.</summary>
-    private const int OldFilesMax = 10;
+    private const int MaxOldFiles = 10;
 
     /// <summary>Memory for lines that wait to be written: 60,000 ordinary ones, or a few of the longest.</summary>
-    private const long WaitingBytesMax = 64 << 20;
+    private const long MaxWaitingBytes = 64 << 20;
 
     private const int BatchBytes = 64 << 10;
 
@@ -63,7 +63,7 @@ internal sealed class AuditLog : IAsyncDisposable
     public long Dropped => Interlocked.Read(ref _dropped);
 
     /// <summary>True if requests must be refused, because nobody could know of them later.</summary>
-    public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= WaitingBytesMax / 2);
+    public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= MaxWaitingBytes / 2);
 
     /// <summary>Adds a line. It is lost if too many wait.</summary>
     /// <param name="mayBeFlood">True to only count it if there are many such lines. A stranger could otherwise push all evidence out of the files.</param>
@@ -74,7 +74,7 @@ internal sealed class AuditLog : IAsyncDisposable
         {
             Interlocked.Increment(ref _skipped);
         }
-        else if (Interlocked.Add(ref _waitingBytes, line.Bytes) > WaitingBytesMax
+        else if (Interlocked.Add(ref _waitingBytes, line.Bytes) > MaxWaitingBytes
             || !_waiting.Writer.TryWrite(line with { Skipped = Interlocked.Exchange(ref _skipped, 0) }))
         {
             Interlocked.Add(ref _waitingBytes, -line.Bytes);
@@ -127,7 +127,7 @@ internal sealed class AuditLog : IAsyncDisposable
         try
         {
             _file ??= Open();
-            if (_file.CanSeek && _file.Length > 0 && _file.Length + lines.Length > _settings.FileBytesMax)
+            if (_file.CanSeek && _file.Length > 0 && _file.Length + lines.Length > _settings.MaxFileBytes)
             {
                 Rotate();
             }
@@ -182,7 +182,7 @@ internal sealed class AuditLog : IAsyncDisposable
     {
         _file!.Dispose();
         _file = null;
-        for (int number = OldFilesMax - 1; number >= 0; number--)
+        for (int number = MaxOldFiles - 1; number >= 0; number--)
         {
             string from = number == 0 ? _settings.Path : $"{_settings.Path}.{number}";
             if (File.Exists(from))

@@ -5,10 +5,11 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
-using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
@@ -26,7 +27,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
     private const string Basic = "Basic ";
 
     /// <summary>How many tokens to remember.</summary>
-    private const int KnownMax = 10_000;
+    private const int MaxKnown = 10_000;
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
@@ -129,7 +130,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
             _ = Task.Run(async () =>
             {
                 LoginCommand command = LoginCommand.Extend(new Login(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
-                ReadOnlyMemory<byte> acting = ActingCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
+                ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
                 if ((await host.Replica!.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
                 {
                     Volatile.Write(ref known.ExtendedMs, extendedMs);
@@ -162,7 +163,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
             return (nobody, rules is not { IsEnabled: true } ? null : unsure ?? Permissions.LoginEnded());
         }
 
-        if (_known.Count >= KnownMax)
+        if (_known.Count >= MaxKnown)
         {
             _known.Clear();
         }

@@ -8,7 +8,7 @@ using System.Text.RegularExpressions;
 using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.Options;
-using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Security;
@@ -17,32 +17,32 @@ namespace RaftStore.Server.Security;
 internal sealed partial class Passwords : IDisposable
 {
     /// <summary>The longest password.</summary>
-    public const int LengthMax = 1024;
+    public const int MaxLength = 1024;
 
     /// <summary>How many failures a minute one address may have for one user.</summary>
-    private const int FailuresMax = 10;
+    private const int MaxFailures = 10;
 
     /// <summary>How many failures a minute one address may have in all.</summary>
-    private const int AddressFailuresMax = 100;
+    private const int MaxAddressFailures = 100;
 
     /// <summary>How many passwords of one address may wait, and how many addresses. These take turns.</summary>
-    private const int WaitingMax = 1000;
+    private const int MaxWaiting = 1000;
 
     /// <summary>The highest cost of a bcrypt hash: about a second. etcd's default is 10.</summary>
     private const int MaxBcryptCost = 14;
 
     private const int Iterations = 210_000;
-    private const int RememberedMax = 10_000;
+    private const int MaxRemembered = 10_000;
 
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
 
     private readonly PasswordHasher<string> _hasher = new(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
-    private readonly ConcurrencyLimiter _turns = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = WaitingMax });
-    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(FailuresMax);
-    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(FailuresMax);
-    private readonly PartitionedRateLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(AddressFailuresMax);
+    private readonly ConcurrencyLimiter _turns = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting });
+    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(MaxFailures);
+    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(MaxFailures);
+    private readonly PartitionedRateLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(MaxAddressFailures);
     private readonly PartitionedRateLimiter<IPAddress> _addressTurns = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
-        address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = WaitingMax }));
+        address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }));
 
     /// <summary>Passwords that were right, by the hash that each fits. A client that sends one with every request would otherwise have to wait each time. They
     /// are stored as hashes with a key that only this process knows.</summary>
@@ -75,9 +75,9 @@ internal sealed partial class Passwords : IDisposable
     /// <returns>The hash, or why there is none.</returns>
     public async ValueTask<(string? Hash, Problem? Problem)> HashAsync(string password)
     {
-        if (password.Length is 0 or > LengthMax)
+        if (password.Length is 0 or > MaxLength)
         {
-            return (null, new Problem(ProblemType.InvalidRequest, $"A password has 1 to {LengthMax} characters."));
+            return (null, new Problem(ProblemType.InvalidRequest, $"A password has 1 to {MaxLength} characters."));
         }
 
         using RateLimitLease turn = await _turns.AcquireAsync();
@@ -108,7 +108,7 @@ internal sealed partial class Passwords : IDisposable
     {
         IPAddress address = from ?? IPAddress.None;
         (string, IPAddress) who = (user, address);
-        if (!AuthRecord.IsName(user) || password.Length > LengthMax)
+        if (!AuthRecord.IsName(user) || password.Length > MaxLength)
         {
             return Wrong(address);
         }
@@ -118,13 +118,13 @@ internal sealed partial class Passwords : IDisposable
         using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
         if (!mayTryAny.IsAcquired)
         {
-            return MustWait($"There were {AddressFailuresMax} wrong passwords from your address in a minute.");
+            return MustWait($"There were {MaxAddressFailures} wrong passwords from your address in a minute.");
         }
 
         using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
         if (!mayTry.IsAcquired)
         {
-            return MustWait($"There were {FailuresMax} wrong passwords in a minute.");
+            return MustWait($"There were {MaxFailures} wrong passwords in a minute.");
         }
 
         if (place.IsAcquired && account is not null && _right.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
@@ -147,7 +147,7 @@ internal sealed partial class Passwords : IDisposable
             return Wrong(address);
         }
 
-        if (_right.Count >= RememberedMax)
+        if (_right.Count >= MaxRemembered)
         {
             _right.Clear();
         }
@@ -156,9 +156,9 @@ internal sealed partial class Passwords : IDisposable
         return null;
     }
 
-    private static PartitionedRateLimiter<TKey> Limiter<TKey>(int failuresMax)
+    private static PartitionedRateLimiter<TKey> Limiter<TKey>(int maxFailures)
         where TKey : notnull => PartitionedRateLimiter.Create<TKey, TKey>(key =>
-            RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions { PermitLimit = failuresMax, Window = Minute }));
+            RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions { PermitLimit = maxFailures, Window = Minute }));
 
     [GeneratedRegex(@"^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}\z")]
     private static partial Regex BcryptHash();

@@ -1,4 +1,5 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Security;
 using RaftStore.Server.Settings;
@@ -198,13 +199,13 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
     {
         int before = rules.Accounts.Count() + rules.Roles.Count();
         int after = before - change.Removals.Count + change.Puts.Count(record => !rules.Has(record));
-        if (change.Puts.Any(record => record.EncodedBytes > AuthRecord.BytesMax) || (after > before && after > AuthView.RecordsMax))
+        if (change.Puts.Any(record => record.EncodedBytes > AuthRecord.MaxBytes) || (after > before && after > AuthView.MaxRecords))
         {
             return new Problem(ProblemType.AuthConflict,
-                $"There may be {AuthView.RecordsMax} users, roles and tokens, of {AuthRecord.BytesMax >> 10} KiB each.");
+                $"There may be {AuthView.MaxRecords} users, roles and tokens, of {AuthRecord.MaxBytes >> 10} KiB each.");
         }
 
-        if (change.Encode().Length > KvCommand.ValueBytesMax)
+        if (change.Encode().Length > KvCommand.MaxValueBytes)
         {
             return new Problem(ProblemType.AuthConflict, "This changes more accounts than fit into one log entry. Take the role from some of them first.");
         }

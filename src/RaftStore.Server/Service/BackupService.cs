@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Server.Settings;
@@ -13,7 +14,7 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     /// <summary>Snapshots sent at a time. Each keeps old versions in memory, and a processor busy with checksums.</summary>
-    private const int StreamsMax = 2;
+    private const int MaxStreams = 2;
 
     private int _streams;
 
@@ -23,8 +24,8 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
     {
         try
         {
-            return Interlocked.Increment(ref _streams) > StreamsMax
-                ? new Problem(ProblemType.Overloaded, $"This node is already sending {StreamsMax} snapshots. Ask another node, or try again later.")
+            return Interlocked.Increment(ref _streams) > MaxStreams
+                ? new Problem(ProblemType.Overloaded, $"This node is already sending {MaxStreams} snapshots. Ask another node, or try again later.")
                 : await CaptureAndSendAsync(host.Replica!, call, isStale, send);
         }
         catch (RevisionCompactedException)

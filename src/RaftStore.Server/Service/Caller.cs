@@ -1,5 +1,5 @@
 using System.Net;
-using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Server.Service;
@@ -38,6 +38,6 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
 
     /// <summary>Their permissions now, for a stream that they opened earlier.</summary>
-    public AccountRights RightsBy(AuthView rules) =>
-        HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountRights.Nobody : rules.RightsOf(Account);
+    public AccountPermissions RightsBy(AuthView rules) =>
+        HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.Nobody : rules.RightsOf(Account);
 }

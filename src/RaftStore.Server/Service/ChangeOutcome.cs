@@ -1,4 +1,5 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 
 namespace RaftStore.Server.Service;
 

@@ -1,9 +1,9 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 
 namespace RaftStore.Server.Service;
 
 /// <summary>Renews leases, many in one entry: those that arrive while others are being renewed go together in the next one.</summary>
-/// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.CountMax"/>, and returns a part for each.</param>
+/// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns a part for each.</param>
 internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
     /// <summary>The next entry leaves after this time, even if the one before has no answer yet: that may take until its deadline.</summary>
@@ -46,7 +46,7 @@ internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync
         lock (_gate)
         {
             List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> batch = [];
-            while (batch.Count < RenewLeasesCommand.CountMax && _waiting.TryDequeue(out (long Id, TaskCompletionSource<ChangeOutcome> Caller) next))
+            while (batch.Count < RenewLeasesCommand.MaxCount && _waiting.TryDequeue(out (long Id, TaskCompletionSource<ChangeOutcome> Caller) next))
             {
                 batch.Add(next);
             }

@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Startup;
 
@@ -100,7 +100,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
     }
 
     /// <summary>Reads the state that shows who holds a lock, and who waits for it.</summary>
-    public PendingRead ReadAsync(ServiceCall call, bool isStale) => store.ReadAsync(call, new ReadTerms(isStale));
+    public PendingRead ReadAsync(ServiceCall call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
 
     private async ValueTask<bool> IsOverAsync(ServiceCall call, string name, long lease) =>
         await store.ReadAsync(call, default) is { View: { } view, Problem: null } && view.Table<LocksView>().Find(name, lease) is null;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Node;
-using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Server.Service;
 
@@ -31,7 +31,7 @@ internal static class MemberProblems
             AdminResult.WouldLoseQuorum => new Problem(ProblemType.MemberConflict,
                 $"Without {who}, too few voters would answer, or only one of two would be left. ?force=true removes it anyway."),
             AdminResult.NoVoterLeft => new Problem(ProblemType.MemberConflict, $"{who} is the only voter, and a cluster needs at least one."),
-            AdminResult.TooManyMembers => new Problem(ProblemType.MemberConflict, $"A cluster can have at most {ConfigurationCodec.MembersMax} members."),
+            AdminResult.TooManyMembers => new Problem(ProblemType.MemberConflict, $"A cluster can have at most {ConfigurationCodec.MaxMembers} members."),
             AdminResult.NoSuchVoter => new Problem(ProblemType.MemberConflict, "The leader stays: that member has no vote, or there is no other voter."),
             AdminResult.Lagging => new Problem(ProblemType.MemberConflict,
                 "That member cannot lead now: it does not answer, or is too far behind (its disk may be full)."),

@@ -1,5 +1,6 @@
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Startup;
 
@@ -47,7 +48,7 @@ internal sealed class MemberReachability(NodeHost host)
     }
 
     /// <summary>Why that node cannot join, as the end of a sentence; null if it can.</summary>
-    public static string? JudgeNew(NodeSighting found, string name, ulong instance, ClusterId cluster) => found switch
+    public static string? JudgeNew(PeerInfo found, string name, ulong instance, ClusterId cluster) => found switch
     {
         _ when found.Name != name => Describe(found),
         { Stage: NodeStage.Formed } when found.Cluster == cluster => $"{name} answers and still has its old data. Start it with an empty data directory",
@@ -80,14 +81,14 @@ internal sealed class MemberReachability(NodeHost host)
         ? null
         : new Problem(ProblemType.MemberConflict, $"{peer} is in use: {reason}. ?force=true does it anyway.");
 
-    private static string Describe(NodeSighting found) => found.Stage == NodeStage.Formed
+    private static string Describe(PeerInfo found) => found.Stage == NodeStage.Formed
         ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) answers"
         : $"{found.Name} answers";
 
     /// <summary>True for a founder whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
-    private bool WaitsForThisCluster(NodeSighting found, NewMember added) => found is { Stage: NodeStage.Forming, Founders: { } founders }
+    private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, Founders: { } founders }
         && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
             && host.Replica!.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);
 
-    private bool IsMember(NodeSighting found, NodeId member) => found.Stage == NodeStage.Formed && found.Cluster == host.Cluster && found.Id == member;
+    private bool IsMember(PeerInfo found, NodeId member) => found.Stage == NodeStage.Formed && found.Cluster == host.Cluster && found.Id == member;
 }

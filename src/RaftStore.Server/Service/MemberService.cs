@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 

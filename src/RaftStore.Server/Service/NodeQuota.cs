@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
@@ -37,7 +38,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
 
         StartupLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
         ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
-        return (await replica.WriteAsync(ActingCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
+        return (await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
     }
 
     /// <inheritdoc/>

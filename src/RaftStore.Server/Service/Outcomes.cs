@@ -1,4 +1,6 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
 using RaftStore.Node;
 
 namespace RaftStore.Server.Service;
@@ -76,7 +78,7 @@ internal static class Outcomes
         KvStatus.LeaseNotFound => new Problem(ProblemType.LeaseNotFound,
             "There is no such lease. It may have ended, and the lease of a key that was put with a ttl is for that key alone. Nothing was done."),
         KvStatus.LeaseExists => new Problem(ProblemType.LeaseExists, "A lease with this id exists. Choose another id, or leave it out to get a free one."),
-        KvStatus.LeaseFull => new Problem(ProblemType.RangeTooLarge, $"A lease can have {KvLease.KeysMax} keys, and this one does. Use another lease."),
+        KvStatus.LeaseFull => new Problem(ProblemType.RangeTooLarge, $"A lease can have {KvLease.MaxKeys} keys, and this one does. Use another lease."),
         KvStatus.TooManyLeases => new Problem(ProblemType.LeaseLimit,
             "You have as many leases as one client may have (setting clientLeasesMax). Locks, sessions and keys with a ttl have one each. End one first."),
         KvStatus.LockHeld => new Problem(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")

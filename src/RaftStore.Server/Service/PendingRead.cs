@@ -10,7 +10,7 @@ internal readonly struct PendingRead
     private readonly StoreService? _store;
     private readonly Problem? _refused;
     private readonly ServiceCall _call;
-    private readonly ReadTerms _terms;
+    private readonly ReadConstraints _terms;
     private readonly ValueTask<RefusalReason> _recent;
 
     /// <summary>A read that waits until this node is recent enough.</summary>
@@ -18,7 +18,7 @@ internal readonly struct PendingRead
     /// <param name="call">Who reads.</param>
     /// <param name="terms">How recent the state must be.</param>
     /// <param name="recent">Completes when this node is that recent, or cannot be.</param>
-    public PendingRead(StoreService store, in ServiceCall call, in ReadTerms terms, ValueTask<RefusalReason> recent)
+    public PendingRead(StoreService store, in ServiceCall call, in ReadConstraints terms, ValueTask<RefusalReason> recent)
     {
         _store = store;
         _call = call;

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Tables;
 using RaftStore.Raft;
 using RaftStore.Server.Startup;
@@ -52,8 +53,8 @@ internal sealed class Permissions(NodeHost host)
             return null;
         }
 
-        AccountRights rights = rules.RightsOf(call.Caller.Account);
-        Right missing = call.Right.HasFlag(Right.OrSelf) ? Right.None : call.Right & (Right)AdminRights.All & ~(Right)rights.Admin;
+        AccountPermissions rights = rules.RightsOf(call.Caller.Account);
+        Right missing = call.Right.HasFlag(Right.OrSelf) ? Right.None : call.Right & (Right)AdminPermissions.All & ~(Right)rights.Admin;
         return !rights.IsKnown ? (call.Caller.IsKnown ? LoginEnded() : Refuse(isKnown: false))
             : missing != Right.None ? new Problem(ProblemType.Forbidden,
                 $"This needs the right '{missing.ToString().ToLowerInvariant()}', which you do not have.")

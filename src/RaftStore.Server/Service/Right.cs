@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 
 namespace RaftStore.Server.Service;
 
@@ -9,23 +9,23 @@ internal enum Right
     /// <summary>Nothing: everybody may.</summary>
     None = 0,
 
-    /// <inheritdoc cref="AdminRights.Members"/>
-    Members = AdminRights.Members,
+    /// <inheritdoc cref="AdminPermissions.Members"/>
+    Members = AdminPermissions.Members,
 
-    /// <inheritdoc cref="AdminRights.Settings"/>
-    Settings = AdminRights.Settings,
+    /// <inheritdoc cref="AdminPermissions.Settings"/>
+    Settings = AdminPermissions.Settings,
 
-    /// <inheritdoc cref="AdminRights.Auth"/>
-    Auth = AdminRights.Auth,
+    /// <inheritdoc cref="AdminPermissions.Auth"/>
+    Auth = AdminPermissions.Auth,
 
-    /// <inheritdoc cref="AdminRights.Snapshot"/>
-    Snapshot = AdminRights.Snapshot,
+    /// <inheritdoc cref="AdminPermissions.Snapshot"/>
+    Snapshot = AdminPermissions.Snapshot,
 
-    /// <inheritdoc cref="AdminRights.Metrics"/>
-    Metrics = AdminRights.Metrics,
+    /// <inheritdoc cref="AdminPermissions.Metrics"/>
+    Metrics = AdminPermissions.Metrics,
 
-    /// <inheritdoc cref="AdminRights.Faults"/>
-    Faults = AdminRights.Faults,
+    /// <inheritdoc cref="AdminPermissions.Faults"/>
+    Faults = AdminPermissions.Faults,
 
     /// <summary>Show who they are.</summary>
     Known = 1 << 6,

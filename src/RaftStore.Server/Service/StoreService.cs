@@ -1,6 +1,11 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
+using RaftStore.Kv.Transactions;
 using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
@@ -31,7 +36,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     public MemoryLimiter Responses => host.Budget.Responses;
 
     /// <summary>The longest value that this node accepts now: its own limit or the cluster's, whichever is lower.</summary>
-    public int ValueBytesMax => Math.Min(settings.ValueBytesMax, View?.Limits.ValueBytesMax ?? int.MaxValue);
+    public int MaxValueBytes => Math.Min(settings.MaxValueBytes, View?.Limits.MaxValueBytes ?? int.MaxValue);
 
     private Replica Replica => host.Replica!;
 
@@ -43,12 +48,12 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     /// <summary>Waits until this node is as recent as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingRead ReadAsync(ServiceCall call, ReadTerms terms, ResumeOn resumeOn = ResumeOn.ThreadPool)
+    public PendingRead ReadAsync(ServiceCall call, ReadConstraints terms, ResumeOn resumeOn = ResumeOn.ThreadPool)
         => new(this, call, terms, BecomeRecentAsync(call, terms, resumeOn));
 
     /// <summary>Returns the state to read from once this node is as recent as the read requires.</summary>
     /// <param name="refusal">Why this node did not become so recent.</param>
-    public ReadOutcome EndRead(in ServiceCall call, in ReadTerms terms, RefusalReason refusal)
+    public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints terms, RefusalReason refusal)
     {
         if (!terms.IsStale && refusal == RefusalReason.None)
         {
@@ -142,7 +147,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         }
 
         ReadOnlyMemory<byte> command = transaction.Encode();
-        if (await CheckTransactionAsync(command.Length - (command.Length <= KvCommand.ValueBytesMax ? uncountedBytes : 0)) is { } tooLong)
+        if (await CheckTransactionAsync(command.Length - (command.Length <= KvCommand.MaxValueBytes ? uncountedBytes : 0)) is { } tooLong)
         {
             return new ChangeOutcome(default, tooLong);
         }
@@ -154,7 +159,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             return Noted(WithReader(await written, before));
         }
 
-        using ReadOutcome read = await ReadAsync(call, new ReadTerms(IsStale: isStale) { ReadsKeys = true });
+        using ReadOutcome read = await ReadAsync(call, new ReadConstraints(IsStale: isStale) { ReadsKeys = true });
         if (read.Problem is not null)
         {
             return new ChangeOutcome(default, read.Problem);
@@ -180,21 +185,21 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         }
 
         return refused.Type != ProblemType.ValueTooLarge ? refused : new Problem(ProblemType.ValueTooLarge,
-            $"The transaction is longer than {Math.Max(TransactionBytes, ValueBytesMax + TransactionRoomBytes)} bytes. Split it.");
+            $"The transaction is longer than {Math.Max(TransactionBytes, MaxValueBytes + TransactionRoomBytes)} bytes. Split it.");
     }
 
     /// <summary>Begins a watch.</summary>
     /// <param name="after">It reports the changes after this revision; null to begin after everything that was read or written so far.</param>
     public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCall call, WatchQuery query, long? after)
     {
-        ReadOutcome read = await ReadAsync(call, new ReadTerms(IsStale: after is not null));
+        ReadOutcome read = await ReadAsync(call, new ReadConstraints(IsStale: after is not null));
         if (read.View is not { } view || read.Problem is not null)
         {
             return (null, read.Problem);
         }
 
         AuthView rules = view.Table<AuthView>();
-        AccountRights rights = call.Caller.HasOldPassword(rules) ? AccountRights.Nobody : call.Caller.RightsBy(rules);
+        AccountPermissions rights = call.Caller.HasOldPassword(rules) ? AccountPermissions.Nobody : call.Caller.RightsBy(rules);
         if (!view.MayRead(query.Keys) || !rights.IsKnown)
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);
@@ -265,23 +270,23 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     /// <returns>Null if the value is not too long.</returns>
     public async ValueTask<Problem?> CheckValueAsync(long valueBytes)
     {
-        if (valueBytes <= ValueBytesMax)
+        if (valueBytes <= MaxValueBytes)
         {
             return null;
         }
 
-        if (valueBytes <= settings.ValueBytesMax && Outcomes.BeforeWrite(await Replica.ConfirmReadAsync(TimeoutMs)) is { } unsure)
+        if (valueBytes <= settings.MaxValueBytes && Outcomes.BeforeWrite(await Replica.ConfirmReadAsync(TimeoutMs)) is { } unsure)
         {
             return unsure;
         }
 
         await WaitForRulesAsync(RulesVersion.V1);
-        return valueBytes <= ValueBytesMax ? null : ValueTooLong();
+        return valueBytes <= MaxValueBytes ? null : ValueTooLong();
     }
 
     private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {
-        AccountRights rights = caller.RightsBy(view.Table<AuthView>());
+        AccountPermissions rights = caller.RightsBy(view.Table<AuthView>());
         return !rights.IsKnown ? Permissions.LoginEnded()
             : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
             : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
@@ -305,8 +310,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     {
         // The cluster's own limits are checked where the command is applied: this node may not know the latest ones.
         return command.HasValidKeys
-            ? (command.ValueBytes <= settings.ValueBytesMax ? null : ValueTooLong())
-            : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {KvCommand.KeyBytesMax} bytes.");
+            ? (command.ValueBytes <= settings.MaxValueBytes ? null : ValueTooLong())
+            : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {KvCommand.MaxKeyBytes} bytes.");
     }
 
     /// <summary>Proposes a command, unless a member could not read it, or this node has no room for it.</summary>
@@ -345,7 +350,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         if (call.Audit is { } audit)
         {
             // What a command must ask for are the keys that it is about.
-            KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountRights.Everything, revision: 0));
+            KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.Everything, revision: 0));
         }
 
         if (!call.Caller.IsKnown)
@@ -353,7 +358,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             return Replica.WriteAsync(guarded, DeadlineOf(call), resumeOn, call.WaitsForLeader);
         }
 
-        ReadOnlyMemory<byte> acting = ActingCommand.Encode(call.Caller.Account, guarded.Span);
+        ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(call.Caller.Account, guarded.Span);
         return MayPropose(call.Caller, guarded)
             ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
     }
@@ -372,7 +377,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.LowerElectionTimeoutMs : 0));
 
-    private ValueTask<RefusalReason> BecomeRecentAsync(in ServiceCall call, in ReadTerms terms, ResumeOn resumeOn)
+    private ValueTask<RefusalReason> BecomeRecentAsync(in ServiceCall call, in ReadConstraints terms, ResumeOn resumeOn)
     {
         return terms.MinRevision > (View?.Revision ?? 0)
             ? WaitForRevisionAsync(terms.MinRevision, terms.IsStale, DeadlineOf(call))
@@ -387,12 +392,12 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     private Problem ValueTooLong()
     {
-        int max = ValueBytesMax;
-        string limit = max == settings.ValueBytesMax ? "--value-limit of this node" : "the cluster's setting valueBytesMax";
+        int max = MaxValueBytes;
+        string limit = max == settings.MaxValueBytes ? "--value-limit of this node" : "the cluster's setting valueBytesMax";
         return new Problem(ProblemType.ValueTooLarge, $"The value is longer than {max} bytes ({limit}).");
     }
 
-    private ReadOutcome TakeView(in ServiceCall call, in ReadTerms terms)
+    private ReadOutcome TakeView(in ServiceCall call, in ReadConstraints terms)
     {
         long stalenessMs = -1;
         if (terms.IsStale)
@@ -411,7 +416,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null))
         {
-            AccountRights rights = rules.RightsOf(call.Caller.Account);
+            AccountPermissions rights = rules.RightsOf(call.Caller.Account);
             problem = Permissions.Check(call, rules) ?? problem;
             view = view.For(call.Audit?.Telling(rights, view.Revision) ?? rights);
             reader?.Restrict(view);

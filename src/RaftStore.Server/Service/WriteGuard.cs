@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 
 namespace RaftStore.Server.Service;
 
@@ -13,6 +13,6 @@ internal sealed record WriteGuard(string? OnceKey, long Acknowledged, string? Lo
     public ReadOnlyMemory<byte> Around(ReadOnlyMemory<byte> command)
     {
         ReadOnlyMemory<byte> fenced = Lock is null ? command : FencedCommand.Encode(Lock, Token, command.Span);
-        return OnceKey is null ? fenced : OnceCommand.Encode(OnceKey, fenced.Span, Acknowledged);
+        return OnceKey is null ? fenced : IdempotentCommand.Encode(OnceKey, fenced.Span, Acknowledged);
     }
 }

@@ -2,9 +2,9 @@ namespace RaftStore.Server.Settings;
 
 /// <summary>Where and how to write the audit log.</summary>
 /// <param name="Path">Its file.</param>
-/// <param name="FileBytesMax">How long that may get before it is renamed.</param>
+/// <param name="MaxFileBytes">How long that may get before it is renamed.</param>
 /// <param name="RefusesWhenFull">True to refuse requests while nothing can be written; false to go on without a trace of them.</param>
-public sealed record AuditSettings(string Path, long FileBytesMax, bool RefusesWhenFull)
+public sealed record AuditSettings(string Path, long MaxFileBytes, bool RefusesWhenFull)
 {
     /// <summary>Reads them; null for no log.</summary>
     /// <exception cref="SettingsException">They do not fit together.</exception>

@@ -67,7 +67,7 @@ public sealed record ServerSettings
 
     /// <summary><c>--value-limit</c>, in bytes, at most 16 MiB: this node refuses longer values before proposing them. The cluster's own limit is a
     /// replicated setting.</summary>
-    public int ValueBytesMax { get; init; } = Kv.KvCommand.ValueBytesMax;
+    public int MaxValueBytes { get; init; } = Kv.KvCommand.MaxValueBytes;
 
     /// <summary><c>--snapshot-log-size</c>: a snapshot is taken once the log is longer than this many bytes.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
@@ -91,16 +91,16 @@ public sealed record ServerSettings
     public long ClientBytesPerSecond { get; init; }
 
     /// <summary><c>--client-connection-limit</c>: the most connections of one address; 0 for no limit.</summary>
-    public int ClientConnectionsMax { get; init; }
+    public int MaxClientConnections { get; init; }
 
     /// <summary><c>--client-watch-limit</c>: the most watches of one client; 0 for no limit.</summary>
-    public int ClientWatchesMax { get; init; }
+    public int MaxClientWatches { get; init; }
 
     /// <summary><c>--rate-limit</c>: requests per second of one client; 0 for no limit.</summary>
     public int RequestsPerSecond { get; init; }
 
     /// <summary><c>--connection-limit</c>: the most client connections at a time.</summary>
-    public int ConnectionsMax { get; init; } = 16_384;
+    public int MaxConnections { get; init; } = 16_384;
 
     /// <summary><c>--etcd-api</c>: whether etcd's clients are served.</summary>
     public bool ServesEtcd { get; init; } = true;

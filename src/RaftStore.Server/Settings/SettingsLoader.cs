@@ -1,6 +1,6 @@
 using System.Collections;
 using System.Collections.Immutable;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Server.Security;
 
 namespace RaftStore.Server.Settings;
@@ -9,7 +9,7 @@ namespace RaftStore.Server.Settings;
 internal static class SettingsLoader
 {
     /// <summary>With more founders, each write would wait for more than eight votes, which is slower than it is worth.</summary>
-    private const int FoundersMax = 15;
+    private const int MaxFounders = 15;
 
     private const string DefaultName = "n1";
     private const string DefaultListen = "http://127.0.0.1:7400";
@@ -69,7 +69,7 @@ internal static class SettingsLoader
             AreFoundersGiven = !listed.IsEmpty,
             Join = join,
             Discover = discover,
-            BootstrapExpect = DiscoverySettings.Expect(reader, FoundersMax),
+            BootstrapExpect = DiscoverySettings.Expect(reader, MaxFounders),
             Advertise = Advertise(reader, listen, clusterSize: Math.Max(joins ? 2 : 1, listed.Length)),
             PeerAdvertise = peerAdvertise,
             AllowedHosts = AllowedHosts(reader),
@@ -77,16 +77,16 @@ internal static class SettingsLoader
             LowerElectionTimeoutMs = lowerMs,
             UpperElectionTimeoutMs = upperMs,
             RequestTimeoutMs = reader.DurationMs("request-timeout", 5000, 10, 600_000),
-            ValueBytesMax = (int)reader.SizeBytes("value-limit", Kv.KvCommand.ValueBytesMax, 1, Kv.KvCommand.ValueBytesMax),
+            MaxValueBytes = (int)reader.SizeBytes("value-limit", Kv.KvCommand.MaxValueBytes, 1, Kv.KvCommand.MaxValueBytes),
             SnapshotLogBytes = reader.SizeBytes("snapshot-log-size", 256L << 20, 64L << 10, 1L << 40),
             KeptLogBytes = reader.SizeBytes("kept-log-size", 1L << 30, 0, 1L << 40),
             QuotaBytes = reader.SizeBytes("quota", 0, 16 << 10, 1L << 40),
             MaxMemoryBytes = reader.SizeBytes("max-memory", 0, 128 << 20, 1L << 40) is > 0 and long memory ? memory : Limits.MemoryBudget.DefaultBytes,
             ClientBytesPerSecond = reader.SizeBytes("byte-rate-limit", 0, 1 << 10, 1 << 30),
-            ClientConnectionsMax = reader.Number("client-connection-limit", 0, 1, 1_000_000),
-            ClientWatchesMax = reader.Number("client-watch-limit", 0, 1, 1_000_000),
+            MaxClientConnections = reader.Number("client-connection-limit", 0, 1, 1_000_000),
+            MaxClientWatches = reader.Number("client-watch-limit", 0, 1, 1_000_000),
             RequestsPerSecond = reader.Number("rate-limit", 0, 0, 1_000_000),
-            ConnectionsMax = reader.Number("connection-limit", 16_384, 1, 1_000_000),
+            MaxConnections = reader.Number("connection-limit", 16_384, 1, 1_000_000),
             ServesEtcd = reader.OnOrOff("etcd-api", fallback: true),
             EtcdVersion = EtcdVersion(reader),
             InjectsFaults = InjectsFaults(reader, listen, insecure),
@@ -105,9 +105,9 @@ internal static class SettingsLoader
     private static ImmutableArray<Founder> Founders(SettingsReader reader)
     {
         string[] entries = reader.List("cluster");
-        if (entries.Length > FoundersMax)
+        if (entries.Length > MaxFounders)
         {
-            throw reader.Refuse("cluster", $"names {entries.Length} founders: use at most {FoundersMax}; three or five are usual.");
+            throw reader.Refuse("cluster", $"names {entries.Length} founders: use at most {MaxFounders}; three or five are usual.");
         }
 
         List<Founder> founders = [];

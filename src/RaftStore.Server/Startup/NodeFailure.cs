@@ -1,8 +1,10 @@
 using System.Globalization;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Startup;
 

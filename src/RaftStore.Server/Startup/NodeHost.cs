@@ -1,16 +1,19 @@
 using System.Diagnostics;
 using RaftStore.Node;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+using RaftStore.Server.Bootstrap;
 using RaftStore.Server.Faults;
-using RaftStore.Server.Joining;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Security;
 using RaftStore.Server.Settings;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Startup;
 
@@ -178,7 +181,7 @@ public sealed class NodeHost : IAsyncDisposable
 
     /// <summary>If this node leads, hands leadership to another voter. This takes at most the lower election timeout. If it fails, the others
     /// simply hold an election. A second call waits for the first.</summary>
-    public Task HandOverAsync()
+    public Task TransferLeadershipAsync()
     {
         lock (_gate)
         {
@@ -211,7 +214,7 @@ public sealed class NodeHost : IAsyncDisposable
 
     private void Start()
     {
-        Configuration founders = FoundingList.Create(_settings.Founders.Select(founder => (founder.Name, founder.PeerAddress)));
+        Configuration founders = InitialCluster.Create(_settings.Founders.Select(founder => (founder.Name, founder.PeerAddress)));
         StartupLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen,
             _settings.Discover is { } target ? $"other nodes at {target}"
                 : !_settings.Join.IsEmpty ? $"joining at {string.Join(',', _settings.Join)}"
@@ -220,7 +223,7 @@ public sealed class NodeHost : IAsyncDisposable
         {
             _directory = DataDirectory.Open(_files, _settings.DataPath);
             NodeIdentity? identity = CheckedIdentity(_directory, founders);
-            bool isFormed = identity is { State: FormationState.Formed };
+            bool isFormed = identity is { State: BootstrapPhase.Formed };
             Admission admission = new(_settings, _directory, identity, founders, _network, _log, Run, Fail);
             Volatile.Write(ref _admission, admission);
             _listener = new PeerListener(_settings.PeerListen, admission.Reception, _network.Limits, _network.Sockets, _network.Log, Fail);
@@ -260,8 +263,8 @@ public sealed class NodeHost : IAsyncDisposable
                 + "another directory");
         }
 
-        if (_settings.AreFoundersGiven && identity.State == FormationState.Formed
-            && FoundingList.DescribeDifference(identity.Founders, founders, "the data directory", "--cluster") is { } difference)
+        if (_settings.AreFoundersGiven && identity.State == BootstrapPhase.Formed
+            && InitialCluster.DescribeDifference(identity.Founders, founders, "the data directory", "--cluster") is { } difference)
         {
             StartupLog.ListDiffers(_log, difference);
         }
@@ -282,7 +285,7 @@ public sealed class NodeHost : IAsyncDisposable
             try
             {
                 running = RunningNode.Start(_settings, _files, _directory!, identity, _admission!.FindMoved,
-                    new Surroundings(_network, Clock, Clients, Faults, _log, Budget), _progress, Fail, Removed);
+                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget), _progress, Fail, Removed);
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
             {

@@ -2,13 +2,17 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using RaftStore.Node;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Recovery;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Faults;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Settings;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Server.Startup;
 
@@ -22,11 +26,11 @@ internal sealed class RunningNode : IDisposable
     private readonly WriteAheadLog _log;
     private readonly StatusLogger _watch;
     private readonly MemoryMonitor _memory;
-    private readonly OwnAddresses _own;
+    private readonly AddressPublisher _own;
     private readonly FaultInjector? _faults;
     private readonly string _directory;
 
-    private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, Surroundings surroundings,
+    private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, NodeDependencies surroundings,
         ServerSettings settings, Action<string> onRemoved)
     {
         Identity = identity;
@@ -36,7 +40,7 @@ internal sealed class RunningNode : IDisposable
         _log = log;
         _watch = new StatusLogger(replica, transport.NameOf, settings, surroundings.Log, onRemoved);
         _memory = new MemoryMonitor(replica, surroundings.Budget, surroundings.Log);
-        _own = new OwnAddresses(replica, surroundings.Clock, transport.Self, surroundings.Log);
+        _own = new AddressPublisher(replica, surroundings.Clock, transport.Self, surroundings.Log);
         _faults = surroundings.Faults;
         _directory = settings.DataPath;
     }
@@ -63,12 +67,12 @@ internal sealed class RunningNode : IDisposable
     /// <exception cref="DataDirectoryException">Something in the directory is damaged.</exception>
     public static RunningNode Start(
         ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,
-            Surroundings surroundings,
+            NodeDependencies surroundings,
         StartProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
     {
         Stopwatch watch = Stopwatch.StartNew();
         (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget) = surroundings;
-        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { KeptBytesMax = settings.KeptLogBytes }, clock.NowMs,
+        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxKeptBytes = settings.KeptLogBytes }, clock.NowMs,
             NowMicroseconds, progress.Take, budget.LogCacheBytes);
         try
         {
@@ -146,11 +150,11 @@ internal sealed class RunningNode : IDisposable
                 LowerElectionTimeoutMs = settings.LowerElectionTimeoutMs,
                 UpperElectionTimeoutMs = settings.UpperElectionTimeoutMs,
                 CatchUpBytes = budget.LogCacheBytes,
-                UnappliedBytesMax = budget.UnappliedBytes,
+                MaxUnappliedBytes = budget.UnappliedBytes,
             },
             Cluster = identity.Cluster,
             SnapshotLogBytes = settings.SnapshotLogBytes,
-            InputBytesMax = budget.QueuedBytes,
+            MaxInputBytes = budget.QueuedBytes,
             MemoryQuotaBytes = budget.QuotaBytes,
             MaxStoreBytes = budget.MaxStoreBytes,
         };
@@ -183,4 +187,4 @@ internal sealed record PeerNetwork(PeerLimits Limits, PeerSockets Sockets, ILogg
 /// <param name="Faults">The fault injector, or null if it is off.</param>
 /// <param name="Log">The node's own log.</param>
 /// <param name="Budget">Its memory.</param>
-internal sealed record Surroundings(PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget);
+internal sealed record NodeDependencies(PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget);

@@ -1,4 +1,4 @@
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 
 namespace RaftStore.Server.Startup;
 

@@ -1,4 +1,6 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
 
 namespace RaftStore.Server.Startup;
 

@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Startup;
@@ -18,7 +19,7 @@ internal sealed class StatusLogger : IDisposable
     private readonly Action<string> _onRemoved;
     private readonly Lock _gate = new();
     private readonly Timer _timer;
-    private readonly LeaderNews _leaderNews;
+    private readonly LeaderChangeFilter _leaderNews;
     private readonly QuotaAlarm _quota;
     private NodeStatus _seen;
     private RulesVersion _rules;
@@ -39,7 +40,7 @@ internal sealed class StatusLogger : IDisposable
         _quota = new QuotaAlarm(log, settings.QuotaBytes);
         _seen = replica.Status;
         _rules = replica.View?.Rules ?? RulesVersion.V1;
-        _leaderNews = new LeaderNews(_seen.Leader, _seen.Term);
+        _leaderNews = new LeaderChangeFilter(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)
         {
             StartupLog.StillDiverged(log, divergence.Index, divergence.OwnHash, divergence.OtherHash, _seen.Term, _seen.AppliedIndex);

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Startup;
 
@@ -33,7 +34,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private const int WatchesPerMs = 5;
 
     /// <summary>How long it gathers changes at most, in milliseconds.</summary>
-    private const int GatherMsMax = 250;
+    private const int MaxGatherMs = 250;
 
     /// <summary>With at most this many watches, a lone revision is handed out on the pump's thread. That saves two thread switches.</summary>
     private const int MaxWatchesOnPump = 64;
@@ -144,7 +145,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
                 int watches = _told.Sum(group => group.Members);
                 if (watches >= WatchesPerMs)
                 {
-                    await Task.Delay(Math.Min(watches / WatchesPerMs, GatherMsMax));
+                    await Task.Delay(Math.Min(watches / WatchesPerMs, MaxGatherMs));
                 }
             }
         }

@@ -1,4 +1,6 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Server.Limits;
@@ -259,7 +261,7 @@ internal sealed class WatchStream : IDisposable
             return;
         }
 
-        AccountRights rights = _caller.RightsBy(rules);
+        AccountPermissions rights = _caller.RightsBy(rules);
         if (!rights.MayRead(Query.Keys))
         {
             throw new AccessDeniedException(rights.IsKnown);

@@ -1,6 +1,6 @@
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Disk;
 
 /// <summary>Shows what the worst possible power cut would leave now, without copying anything. Read-only, and valid until the disk is next used.</summary>
 internal sealed class PlatterView(SimulatedDirectory root) : IFileSystem

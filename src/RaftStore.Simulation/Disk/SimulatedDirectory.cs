@@ -1,4 +1,4 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Disk;
 
 /// <summary>A directory in two versions: the names that programs see, and those on the platter. A name belongs to a <see cref="SimulatedFile"/> or a
 /// <see cref="SimulatedDirectory"/>.</summary>

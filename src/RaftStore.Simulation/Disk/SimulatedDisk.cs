@@ -1,6 +1,8 @@
-using RaftStore.Storage;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Time;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Disk;
 
 /// <summary>The simulated machine lost power in the middle of a disk operation. This exception unwinds the machine's code; only the simulator may catch
 /// it.</summary>

@@ -1,6 +1,8 @@
 using System.Numerics;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Time;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Disk;
 
 /// <summary>A file in two versions, sector by sector. The platter differs from what programs see in the sectors written since the last sync, and in those
 /// that a sync failed to write.</summary>
@@ -184,7 +186,7 @@ internal sealed class SimulatedFile
         PlatterLengthBytes = lengthBytes,
     };
 
-    private static ReadOnlySpan<byte> Read(byte[]? sector, int bytesMax) => (sector ?? Zeros).AsSpan(0, Math.Min(bytesMax, SectorBytes));
+    private static ReadOnlySpan<byte> Read(byte[]? sector, int maxBytes) => (sector ?? Zeros).AsSpan(0, Math.Min(maxBytes, SectorBytes));
 
     private static int WordsFor(int sectors) => (sectors + SectorsPerWord - 1) / SectorsPerWord;
 

@@ -1,6 +1,6 @@
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Disk;
 
 /// <summary>A simulated file that a program has open.</summary>
 internal sealed class SimulatedHandle(SimulatedDisk disk, string path, SimulatedFile file) : IFile

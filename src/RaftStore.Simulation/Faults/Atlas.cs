@@ -1,6 +1,9 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Decides what may be lost permanently. Every configuration that may be in force, or may come into force by itself, must keep a majority of its
 /// voters, and of both sets if it is joint. So a cluster that still gets stuck has a bug, not bad luck.</summary>

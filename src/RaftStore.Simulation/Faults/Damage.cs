@@ -1,8 +1,11 @@
 using System.Buffers.Binary;
 using System.Globalization;
-using RaftStore.Storage;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>A disk fault somewhere in a data directory: a flipped bit, a sector that reads as zeros, or a sector overwritten by a misdirected write.</summary>
 /// <param name="Region">The damaged part.</param>
@@ -19,7 +22,7 @@ internal sealed record Damage(string Region, string Kind, string Path, int Offse
     private const int TailBytes = 96;
 
     private const int SegmentHeaderBytes = 64;
-    private const int TriesMax = 30;
+    private const int MaxTries = 30;
 
     /// <summary>Damages a disk, whether it is in use or not.</summary>
     /// <param name="ofSnapshot">True to damage only its newest snapshot.</param>
@@ -86,7 +89,7 @@ internal sealed record Damage(string Region, string Kind, string Path, int Offse
             using IFile content = disk.Open(path, FileOpenMode.Read);
             int length = (int)content.LengthBytes;
             int offset = random.Below(length);
-            for (int tries = 0; tries < TriesMax && IsZero(content, offset); tries++)
+            for (int tries = 0; tries < MaxTries && IsZero(content, offset); tries++)
             {
                 offset = random.Below(length);
             }

@@ -2,10 +2,13 @@ using System.Globalization;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Divergence;
+using RaftStore.Node.Corruption;
 using RaftStore.Raft;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Makes one machine believe that its state is wrong, and has it repaired. Each state hash that the machine receives from the others is replaced by
 /// a false one, always the same. Its state is right throughout, so all rules apply to it as usual.</summary>

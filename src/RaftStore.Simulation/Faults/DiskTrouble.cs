@@ -1,7 +1,11 @@
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Makes disks fail, fill up and rot while machines use them, and checks the consequences.</summary>
 internal sealed class DiskTrouble

@@ -6,9 +6,13 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Raft;
+using RaftStore.Simulation.Workload;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>A version whose value differs from the written one.</summary>
 /// <param name="Key">Its key.</param>

@@ -1,4 +1,8 @@
-namespace RaftStore.Simulation;
+using RaftStore.Simulation.Founding;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>The faults of a run and their strength. The seed switches each fault on or off independently: a run with a few strong faults finds bugs that a
 /// run with all of them hides ("swarm testing", Groce et al., ISSTA 2012).</summary>
@@ -42,7 +46,7 @@ public sealed record FaultProfile
     public int ApplyUsPerStep { get; init; }
 
     /// <summary>How far a machine's clock may run fast or slow, in per cent.</summary>
-    public required int DriftPercentMax { get; init; }
+    public required int MaxDriftPercent { get; init; }
 
     /// <summary>Bytes of log after which a snapshot is due; small, so that runs have some.</summary>
     public required long SnapshotLogBytes { get; init; }
@@ -83,7 +87,7 @@ public sealed record FaultProfile
             Network = new NetworkFaults(
                 LossPerMille: Sometimes(random, 300),
                 ReplayPerMille: Sometimes(random, 500),
-                DelayUsMax: random.OneIn(2) ? 300 : random.Between(300, 60_000),
+                MaxDelayUs: random.OneIn(2) ? 300 : random.Between(300, 60_000),
                 SlowPerMille: Sometimes(random, 50),
                 IsOrdered: network.OneIn(2)),
             Troubles = (NetworkTroubles)network.Between(1, (2 * (int)NetworkTroubles.Reconnect) - 1),
@@ -92,7 +96,7 @@ public sealed record FaultProfile
             PauseEveryMs = Sometimes(random, 1_000, 8_000),
             DiskErrorEveryMs = Sometimes(random, 2_000, 10_000),
             DiskStallPerMille = Sometimes(random, 20),
-            DriftPercentMax = Sometimes(random, 20),
+            MaxDriftPercent = Sometimes(random, 20),
             SnapshotLogBytes = random.OneIn(3) ? 1 << 20 : random.Between(4 << 10, 64 << 10),
             CatchUpBytes = random.OneIn(3) ? 1 << 20 : random.Between(1 << 10, 32 << 10),
             MembershipEveryMs = random.OneIn(4) ? 0 : (int)random.Between(200, 2_000),

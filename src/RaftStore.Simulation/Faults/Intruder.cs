@@ -2,8 +2,12 @@ using System.Collections.Immutable;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Speaks to machines from outside, as a non-member or in a member's name with an impossible term. It knows the cluster's id and every node's term,
 /// which anybody could find out. It must not prevent elections; the second phase shows whether it did.</summary>

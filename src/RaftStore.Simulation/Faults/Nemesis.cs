@@ -1,6 +1,8 @@
 using RaftStore.Raft;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Causes the faults in the run's profile, at random times, until the world is healed.</summary>
 internal sealed class Nemesis

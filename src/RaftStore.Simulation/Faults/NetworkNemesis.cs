@@ -1,18 +1,21 @@
 using RaftStore.Raft;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Causes the link faults in the run's profile, at random times, until the world is healed. Each fault ends by itself after a while, or when the
 /// whole network is repaired.</summary>
 internal sealed class NetworkNemesis
 {
-    private const long LastsUsMax = 6_000_000;
-    private const long FlapUsMax = 400_000;
-    private const int FlapsMax = 20;
-    private const long SwizzleUsMax = 600_000;
-    private const long NoticedUsMax = 4_000_000;
-    private const long BytesPerSecondMin = 100;
-    private const long BytesPerSecondMax = 400_000;
+    private const long MaxLastsUs = 6_000_000;
+    private const long MaxFlapUs = 400_000;
+    private const int MaxFlaps = 20;
+    private const long MaxSwizzleUs = 600_000;
+    private const long MaxNoticedUs = 4_000_000;
+    private const long MinBytesPerSecond = 100;
+    private const long MaxBytesPerSecond = 400_000;
 
     private readonly World _world;
     private readonly RandomStream _random;
@@ -120,7 +123,7 @@ internal sealed class NetworkNemesis
         Obstacle obstacle = _random.OneIn(2) ? Obstacle.Between([one], [other]) : new Obstacle([(one, other)]);
         Tell($"the link between {one} and {other} keeps failing and recovering");
         _world.Invariants.Saw("link flapped");
-        FlapOn(obstacle, (int)_random.Between(2, FlapsMax));
+        FlapOn(obstacle, (int)_random.Between(2, MaxFlaps));
     }
 
     private void FlapOn(Obstacle obstacle, int times)
@@ -136,7 +139,7 @@ internal sealed class NetworkNemesis
 
         if (times > 0)
         {
-            Later(_random.Between(1_000, FlapUsMax), () => FlapOn(obstacle, times - 1));
+            Later(_random.Between(1_000, MaxFlapUs), () => FlapOn(obstacle, times - 1));
         }
     }
 
@@ -152,7 +155,7 @@ internal sealed class NetworkNemesis
             NodeId one = TakeAny(rest);
             Obstacle clog = Obstacle.Between([one], [.. all.Where(other => other != one)]);
             clogs.Add((one, clog));
-            atUs += _random.Between(1, SwizzleUsMax);
+            atUs += _random.Between(1, MaxSwizzleUs);
             Later(atUs, () =>
             {
                 _world.Network.Raise(clog);
@@ -166,7 +169,7 @@ internal sealed class NetworkNemesis
             int drawn = _random.Below(clogs.Count);
             (NodeId one, Obstacle clog) = clogs[drawn];
             clogs.RemoveAt(drawn);
-            atUs += _random.Between(1, SwizzleUsMax);
+            atUs += _random.Between(1, MaxSwizzleUs);
             Later(atUs, () =>
             {
                 _world.Network.Clear(clog);
@@ -185,7 +188,7 @@ internal sealed class NetworkNemesis
         _world.Network.HalfOpen(from, to);
         _world.Invariants.Saw("connection half-open");
         Tell($"{from}'s connections to {to} are dead, but it does not know");
-        Later(_random.Between(10_000, NoticedUsMax), () =>
+        Later(_random.Between(10_000, MaxNoticedUs), () =>
         {
             _world.Network.Reconnect(from, to);
             Tell($"{from} has reconnected to {to}");
@@ -200,8 +203,8 @@ internal sealed class NetworkNemesis
         }
 
         // Draws small and large rates about equally often: from a trickle to nearly enough.
-        long bytesPerSecond = BytesPerSecondMin;
-        while (bytesPerSecond < BytesPerSecondMax && !_random.OneIn(4))
+        long bytesPerSecond = MinBytesPerSecond;
+        while (bytesPerSecond < MaxBytesPerSecond && !_random.OneIn(4))
         {
             bytesPerSecond *= 3;
         }
@@ -235,7 +238,7 @@ internal sealed class NetworkNemesis
     {
         if (_random.OneIn(2))
         {
-            Later(_random.Between(10_000, LastsUsMax), end);
+            Later(_random.Between(10_000, MaxLastsUs), end);
         }
     }
 

@@ -1,6 +1,10 @@
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>What an operator does about a quarantined machine: perhaps restart it, which changes nothing, and then have it repaired.</summary>
 internal sealed class QuarantineCare

@@ -1,9 +1,12 @@
 using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Node;
+using RaftStore.Node.Corruption;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Really corrupts the state of one machine: while it is down, one value in its newest snapshot is changed, with every checksum right. Only
 /// comparing states between machines can find that.</summary>

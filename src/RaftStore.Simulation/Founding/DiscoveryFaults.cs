@@ -1,4 +1,7 @@
-namespace RaftStore.Simulation;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Founding;
 
 /// <summary>The faults that get in the way while machines found a cluster and know only a DNS name and the number of founders. Drawn like a
 /// <see cref="FaultProfile"/>, from a random stream of its own.</summary>
@@ -11,7 +14,7 @@ public sealed record DiscoveryFaults
     public int Spares { get; init; }
 
     /// <summary>How long after the first machine another one may start, in milliseconds.</summary>
-    public int StartLateMsMax { get; init; }
+    public int MaxStartLateMs { get; init; }
 
     /// <summary>How many addresses in a thousand are missing from a DNS answer.</summary>
     public int NameMissingPerMille { get; init; }
@@ -26,7 +29,7 @@ public sealed record DiscoveryFaults
     public int NameFailedPerMille { get; init; }
 
     /// <summary>How late a DNS answer may come, in milliseconds.</summary>
-    public int NameLateMsMax { get; init; }
+    public int MaxNameLateMs { get; init; }
 
     /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. Like the next two kinds of fault, some extra ones are timed to
     /// hit a machine while it is founding.</summary>
@@ -55,12 +58,12 @@ public sealed record DiscoveryFaults
         DiscoveryFaults faults = new()
         {
             Spares = random.OneIn(3) ? 0 : (int)random.Between(1, 3),
-            StartLateMsMax = Sometimes(random, 200, 8_000),
+            MaxStartLateMs = Sometimes(random, 200, 8_000),
             NameMissingPerMille = Sometimes(random, 50, 600),
             NameStalePerMille = Sometimes(random, 50, 500),
             NameShowsHalves = random.OneIn(4),
             NameFailedPerMille = Sometimes(random, 50, 500),
-            NameLateMsMax = Sometimes(random, 10, 3_000),
+            MaxNameLateMs = Sometimes(random, 10, 3_000),
             CutEveryMs = Sometimes(random, 200, 6_000),
             CrashEveryMs = Sometimes(random, 300, 10_000),
             WipeEveryMs = Sometimes(random, 500, 15_000),

@@ -1,9 +1,14 @@
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Founding;
 
 /// <summary>Forms a run's cluster by discovery: machines with empty disks find each other through a name, some of them found a cluster, and the others join.
 /// The rest of the run begins once a majority of the founders is formed; the remaining machines continue in parallel.</summary>
@@ -12,14 +17,14 @@ internal sealed class Founding
     /// <summary>How long it may take to form a cluster, in microseconds, once every machine runs, every frame arrives and every DNS answer is right.
     /// A few rounds of a second each are enough. The rest is for the case that two lists are on disks but neither can be founded any more, so that people
     /// must give them up.</summary>
-    private const long HealedUsMax = 45_000_000;
+    private const long MaxHealedUs = 45_000_000;
 
     /// <summary>How often people look after stuck machines, and how long they wait before the first time, in microseconds.</summary>
     private const long LookUs = 5_000_000;
     private const long StuckUs = 20_000_000;
 
-    private const long RestartUsMin = 50_000;
-    private const long RestartUsMax = 3_000_000;
+    private const long MinRestartUs = 50_000;
+    private const long MaxRestartUs = 3_000_000;
 
     private readonly World _world;
     private readonly RandomStream _random;
@@ -73,7 +78,7 @@ internal sealed class Founding
     {
         foreach (Seeker seeker in _seekers)
         {
-            _world.Events.After(_random.Between(0, 1 + (1000L * _faults.StartLateMsMax)), seeker.Start);
+            _world.Events.After(_random.Between(0, 1 + (1000L * _faults.MaxStartLateMs)), seeker.Start);
         }
 
         _nemesis.Start();
@@ -84,11 +89,11 @@ internal sealed class Founding
         {
             _world.Trace.Tell("nothing hinders the founding any more");
             Heal();
-            runUntil(() => IsFounded || _world.Events.NowUs >= _healedUs + HealedUsMax);
+            runUntil(() => IsFounded || _world.Events.NowUs >= _healedUs + MaxHealedUs);
         }
 
         ClusterInvariants.Check(IsFounded,
-            $"no cluster has formed {HealedUsMax / 1_000_000} seconds after everything was healed: {string.Join("; ", _seekers.Select(Describe))}");
+            $"no cluster has formed {MaxHealedUs / 1_000_000} seconds after everything was healed: {string.Join("; ", _seekers.Select(Describe))}");
         _world.Invariants.Saw("cluster founded by discovery");
         _world.Invariants.Saw("spare machine left out of the founding", _seekers.Count(seeker => _world.Founders.FindByName(seeker.Name) is null));
     }
@@ -124,7 +129,7 @@ internal sealed class Founding
     }
 
     /// <summary>Restarts a process after a while.</summary>
-    public void RestartLater(Seeker seeker) => _world.Events.After(_random.Between(RestartUsMin, RestartUsMax), seeker.Start);
+    public void RestartLater(Seeker seeker) => _world.Events.After(_random.Between(MinRestartUs, MaxRestartUs), seeker.Start);
 
     /// <summary>Called when a machine has settled on a list and starts to found.</summary>
     public void BecameFirm(Seeker seeker)
@@ -194,7 +199,7 @@ internal sealed class Founding
             {
                 Lose(founder, member.Id);
             }
-            else if (onDisk.State == FormationState.Formed && founder.IsUp)
+            else if (onDisk.State == BootstrapPhase.Formed && founder.IsUp)
             {
                 founder.Admit(onDisk);
             }
@@ -244,7 +249,7 @@ internal sealed class Founding
             return front.Desk;
         }
 
-        NodeSighting self = new()
+        PeerInfo self = new()
         {
             Name = machine.Name,
             Stage = NodeStage.Unknown,
@@ -252,11 +257,11 @@ internal sealed class Founding
             PeerAddress = machine.Address,
             ClientAddress = ClientAddressOf(machine)
         };
-        FoundingCourse course = new(self, search: null, identity, given: null);
+        BootstrapState course = new(self, search: null, identity, given: null);
         course.Entered(identity.Cluster, identity.Node);
         FoundingDesk desk = new(new PeerIdentity(ClusterId.None, NodeId.None, machine.Name, ClientAddressOf(machine), machine.Address), course)
         {
-            Formation = new FormationProtocol(machine.Name, course.Founders!, identity, _random.NextBits),
+            Formation = new BootstrapProtocol(machine.Name, course.Founders!, identity, _random.NextBits),
         };
         _fronts[machine.Number] = (machine.Life, desk);
         return desk;
@@ -284,5 +289,5 @@ internal sealed class Founding
 
     private bool IsStuck(NodeIdentity left)
         => IsHealed && _world.Events.NowUs > _healedUs + StuckUs
-            && !_seekers.Exists(other => other.OnDisk is { State: FormationState.Formed } formed && formed.Cluster == left.Cluster);
+            && !_seekers.Exists(other => other.OnDisk is { State: BootstrapPhase.Formed } formed && formed.Cluster == left.Cluster);
 }

@@ -1,24 +1,24 @@
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Formation;
 using RaftStore.Node.Handshakes;
-using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Founding;
 
 /// <summary>Answers non-members on a machine's peer port, with the product's own handshakes, sightings and formation messages. A question or an answer
 /// consists of a length, the handshake message, and the rest.</summary>
 /// <param name="self">The machine's identity.</param>
 /// <param name="course">The machine's founding course.</param>
-internal sealed class FoundingDesk(PeerIdentity self, FoundingCourse course)
+internal sealed class FoundingDesk(PeerIdentity self, BootstrapState course)
 {
     /// <summary>Answers other founders; null while there is nothing to found.</summary>
-    public FormationProtocol? Formation { get; set; }
+    public BootstrapProtocol? Formation { get; set; }
 
     /// <summary>Builds the question "who is there?".</summary>
     public byte[] Inquiry() => Pack(HandshakeRules.MakeInquiry(self), []);
 
     /// <summary>Builds this founder's status report for another founder.</summary>
-    public byte[] StatusFor(string founder) => Pack(HandshakeRules.MakeFormationHello(self, founder), FormationCodec.Encode(Formation!.StatusFor(founder)));
+    public byte[] StatusFor(string founder) => Pack(HandshakeRules.MakeFormationHello(self, founder), BootstrapCodec.Encode(Formation!.StatusFor(founder)));
 
     /// <summary>Reads the identity of the node at an address from its answer to an inquiry.</summary>
     public static SearchAnswer ReadSighting(string address, byte[]? answer)
@@ -39,15 +39,15 @@ internal sealed class FoundingDesk(PeerIdentity self, FoundingCourse course)
     }
 
     /// <summary>True for the question "who is there?".</summary>
-    public static bool IsInquiry(byte[] question) => ProtobufMessages.TryParse<PeerHello>(Unpack(question, out _)) is { Channel: HelloChannel.Inquiry };
+    public static bool IsInquiry(byte[] question) => ProtobufMessages.TryParse<HandshakeRequest>(Unpack(question, out _)) is { Channel: HelloChannel.Inquiry };
 
     /// <summary>Builds a founder's answer; null if it refuses.</summary>
-    public FormationStatus? ReadStatus(string founder, byte[] answer)
+    public BootstrapStatus? ReadStatus(string founder, byte[] answer)
     {
         try
         {
             HandshakeRules.CheckWelcome(Welcome(answer, out byte[] rest), HandshakeRules.MakeFormationHello(self, founder));
-            return FormationCodec.DecodeFrom(founder, rest);
+            return BootstrapCodec.DecodeFrom(founder, rest);
         }
         catch (HandshakeException exception)
         {
@@ -62,11 +62,11 @@ internal sealed class FoundingDesk(PeerIdentity self, FoundingCourse course)
     /// <param name="members">The members that it then knows.</param>
     /// <param name="nowMs">The machine's monotonic time.</param>
     /// <param name="take">Receives a founder's message; returns false if that ended the process.</param>
-    public byte[]? Answer(byte[] question, PeerIdentity? member, Configuration? members, long nowMs, Func<FormationStatus, bool> take)
+    public byte[]? Answer(byte[] question, PeerIdentity? member, Configuration? members, long nowMs, Func<BootstrapStatus, bool> take)
     {
-        PeerHello hello = ProtobufMessages.TryParse<PeerHello>(Unpack(question, out byte[] rest))
+        HandshakeRequest hello = ProtobufMessages.TryParse<HandshakeRequest>(Unpack(question, out byte[] rest))
             ?? throw new SimulationFailureException($"{self.Name} received a hello that it cannot read");
-        PeerWelcome welcome = HandshakeRules.Judge(hello, member ?? self, members, canForm: Formation is not null);
+        HandshakeResponse welcome = HandshakeRules.Judge(hello, member ?? self, members, canForm: Formation is not null);
         bool isInquiry = hello.Channel == HelloChannel.Inquiry;
         if (isInquiry && welcome.Refusal == HelloRefusal.None)
         {
@@ -78,12 +78,12 @@ internal sealed class FoundingDesk(PeerIdentity self, FoundingCourse course)
             return Pack(welcome, []);
         }
 
-        FormationStatus status = FormationCodec.DecodeFrom(hello.SenderName, rest);
-        return take(status) && Formation is { } formation ? Pack(welcome, FormationCodec.Encode(formation.AnswerFor(status))) : null;
+        BootstrapStatus status = BootstrapCodec.DecodeFrom(hello.SenderName, rest);
+        return take(status) && Formation is { } formation ? Pack(welcome, BootstrapCodec.Encode(formation.AnswerFor(status))) : null;
     }
 
-    private static PeerWelcome Welcome(byte[] answer, out byte[] rest)
-        => ProtobufMessages.TryParse<PeerWelcome>(Unpack(answer, out rest)) ?? throw new HandshakeException("something else answers there, not a node");
+    private static HandshakeResponse Welcome(byte[] answer, out byte[] rest)
+        => ProtobufMessages.TryParse<HandshakeResponse>(Unpack(answer, out rest)) ?? throw new HandshakeException("something else answers there, not a node");
 
     private static byte[] Pack<T>(T handshake, byte[] rest)
         where T : class

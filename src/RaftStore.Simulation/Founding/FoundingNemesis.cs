@@ -1,18 +1,21 @@
 using RaftStore.Raft;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Founding;
 
 /// <summary>Crashes machines that have no cluster yet, wipes their disks, and cuts the links between them, until the founding is healed.</summary>
 internal sealed class FoundingNemesis(World world, Founding founding, DiscoveryFaults faults, SimulatedNetwork network)
 {
-    private const long CutUsMax = 4_000_000;
+    private const long MaxCutUs = 4_000_000;
 
     /// <summary>The approximate duration of a founding step, in microseconds.</summary>
-    private const long SoonUsMax = 30_000;
+    private const long MaxSoonUs = 30_000;
 
     /// <summary>The approximate number of disk operations of one machine's founding; power cuts are drawn from this range.</summary>
-    private const int OperationsMax = 30;
+    private const int MaxOperations = 30;
 
     /// <summary>With at least this many founders, one of them may be lost together with its confirmation: the rest is a majority.</summary>
     private const int FoundersToLoseOne = 3;
@@ -37,13 +40,13 @@ internal sealed class FoundingNemesis(World world, Founding founding, DiscoveryF
 
         if (faults.CrashEveryMs > 0 && _random.OneIn(3))
         {
-            seeker.Machine.Disk.CutPowerAfter(_random.Between(1, OperationsMax));
+            seeker.Machine.Disk.CutPowerAfter(_random.Between(1, MaxOperations));
         }
 
         if (faults.WipeEveryMs > 0 && _random.OneIn(3))
         {
             Seeker victim = Any();
-            world.Events.After(_random.Between(1, SoonUsMax), () => Wipe(victim));
+            world.Events.After(_random.Between(1, MaxSoonUs), () => Wipe(victim));
         }
 
         if (faults.CutEveryMs > 0 && _random.OneIn(3))
@@ -83,7 +86,7 @@ internal sealed class FoundingNemesis(World world, Founding founding, DiscoveryF
         network.Raise(obstacle);
         world.Invariants.Saw("founders cut off from each other");
         world.Trace.Tell($"no message from machine {one} reaches machine {other}{(isOneWay ? "" : ", nor the other way")}");
-        world.Events.After(_random.Between(10_000, CutUsMax), () => network.Clear(obstacle));
+        world.Events.After(_random.Between(10_000, MaxCutUs), () => network.Clear(obstacle));
     }
 
     private void Crash()
@@ -106,7 +109,7 @@ internal sealed class FoundingNemesis(World world, Founding founding, DiscoveryF
                 break;
             default:
                 // In the middle of its next write.
-                victim.Machine.Disk.CutPowerAfter(_random.Between(1, OperationsMax));
+                victim.Machine.Disk.CutPowerAfter(_random.Between(1, MaxOperations));
                 break;
         }
     }
@@ -126,7 +129,7 @@ internal sealed class FoundingNemesis(World world, Founding founding, DiscoveryF
             }
 
             _hasLostOne = true;
-            world.Invariants.Saw(identity.State == FormationState.Formed
+            world.Invariants.Saw(identity.State == BootstrapPhase.Formed
                 ? "founder's disk lost while it alone was formed" : "founder's disk lost while founding");
         }
 

@@ -1,4 +1,7 @@
-namespace RaftStore.Simulation;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
+
+namespace RaftStore.Simulation.Founding;
 
 /// <summary>Simulates DNS for the machines: a single name that should return every machine. While the founding is hindered, answers lack some machines,
 /// include wrong ones, come late or do not come at all.</summary>
@@ -8,7 +11,7 @@ internal sealed class NameService(World world, Founding founding, DiscoveryFault
     private const string Stranger = "stranger-";
 
     /// <summary>The minimum time for an answer, in microseconds.</summary>
-    private const long AnswerUsMin = 200;
+    private const long MinAnswerUs = 200;
 
     private readonly RandomStream _random = new(world.Seed, "names");
 
@@ -24,10 +27,10 @@ internal sealed class NameService(World world, Founding founding, DiscoveryFault
         string[] shown = [.. founding.Present.Where(machine => !showsHalf || InFirstHalf(machine) == InFirstHalf(asker.Machine))
             .Select(machine => machine.Address).Distinct(StringComparer.Ordinal)];
         string trouble = "";
-        long delayUs = AnswerUsMin;
+        long delayUs = MinAnswerUs;
         if (!IsRight)
         {
-            delayUs = faults.NameLateMsMax == 0 ? delayUs : _random.Between(AnswerUsMin, 1000L * faults.NameLateMsMax);
+            delayUs = faults.MaxNameLateMs == 0 ? delayUs : _random.Between(MinAnswerUs, 1000L * faults.MaxNameLateMs);
             (shown, trouble) = Spoil(shown);
         }
 

@@ -1,8 +1,12 @@
 using System.Buffers.Binary;
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Founding;
 
 /// <summary>Carries questions and answers between machines that may not have an id yet. Each exchange is a short connection over a separate simulated
 /// network, which is as unreliable as the run's own. Machines are identified by their numbers.</summary>
@@ -12,7 +16,7 @@ internal sealed class PeerCalls
     private const long AgainUs = 300_000;
 
     /// <summary>The longest time until a refused connection is noticed, in microseconds.</summary>
-    private const long RefusedUsMax = 20_000;
+    private const long MaxRefusedUs = 20_000;
 
     private readonly World _world;
     private readonly RandomStream _random;
@@ -48,7 +52,7 @@ internal sealed class PeerCalls
     {
         if (asked is null)
         {
-            _world.Events.After(_random.OneIn(2) ? timeoutUs : _random.Between(1, RefusedUsMax), () => answered(null));
+            _world.Events.After(_random.OneIn(2) ? timeoutUs : _random.Between(1, MaxRefusedUs), () => answered(null));
             return;
         }
 

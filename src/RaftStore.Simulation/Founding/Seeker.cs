@@ -1,32 +1,37 @@
 using System.Collections.Immutable;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Founding;
 
 /// <summary>A machine that starts with an empty disk and knows only a DNS name and the number of founders, until it belongs to a cluster. It runs the
 /// product's own search, founding course and formation, as a server does.</summary>
 internal sealed class Seeker
 {
     /// <summary>The time between two search rounds, in microseconds.</summary>
-    private const long PauseUsMin = 500_000;
-    private const long PauseUsMax = 1_000_000;
+    private const long MinPauseUs = 500_000;
+    private const long MaxPauseUs = 1_000_000;
 
     /// <summary>How long one node may take to answer, in microseconds.</summary>
     private const long AnswerUs = 2_000_000;
 
     /// <summary>The time between two exchanges with a founder, without a change and after one, in microseconds.</summary>
     private const long ExchangeUs = 250_000;
-    private const long ChangedUsMax = 5_000;
+    private const long MaxChangedUs = 5_000;
 
     private readonly World _world;
     private readonly Founding _founding;
     private readonly RandomStream _random;
     private DataDirectory? _directory;
-    private FounderSearch? _search;
-    private FoundingCourse? _course;
+    private PeerDiscovery? _search;
+    private BootstrapState? _course;
     private FoundingDesk? _desk;
     private ImmutableArray<string> _clients = [];
     private string _detail = "";
@@ -152,21 +157,21 @@ internal sealed class Seeker
         _founding.Rules.Found(this, identity);
         string url = Founding.ClientAddressOf(Machine);
         ulong life = _random.NextBits();
-        _search = new FounderSearch(Name, Machine.Address, life, _world.Profile.Machines);
-        NodeSighting self = new() { Name = Name, Stage = NodeStage.Unknown, Life = life, PeerAddress = Machine.Address, ClientAddress = url };
-        _course = new FoundingCourse(self, _search, identity, given: null);
+        _search = new PeerDiscovery(Name, Machine.Address, life, _world.Profile.Machines);
+        PeerInfo self = new() { Name = Name, Stage = NodeStage.Unknown, Life = life, PeerAddress = Machine.Address, ClientAddress = url };
+        _course = new BootstrapState(self, _search, identity, given: null);
         _desk = new FoundingDesk(new PeerIdentity(ClusterId.None, NodeId.None, Name, url, Machine.Address), _course);
         _world.Trace.Tell(
             $"{Name} starts, and has {(identity is null ? "an empty disk" : $"on its disk: {PlainWords.Of(identity.State)} in cluster {identity.Cluster}")}");
         if (_course.Founders is not null)
         {
-            _world.Invariants.Saw("founder resumed its founding", identity is { State: FormationState.Forming } ? 1 : 0);
+            _world.Invariants.Saw("founder resumed its founding", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
             Form();
         }
 
-        if (IsUp && identity is not { State: FormationState.Formed })
+        if (IsUp && identity is not { State: BootstrapPhase.Formed })
         {
-            In(_random.Between(1, PauseUsMin), BeginRound);
+            In(_random.Between(1, MinPauseUs), BeginRound);
         }
     }
 
@@ -255,7 +260,7 @@ internal sealed class Seeker
         }
 
         _clients = step.Action == SearchAction.Join ? step.Clients : _clients;
-        In(_random.Between(PauseUsMin, PauseUsMax), BeginRound);
+        In(_random.Between(MinPauseUs, MaxPauseUs), BeginRound);
         switch (_course!.Follow(step))
         {
             case CourseAction.Form:
@@ -295,7 +300,7 @@ internal sealed class Seeker
 
     private void Form()
     {
-        FormationProtocol formation = new(Name, _course!.Founders!, _directory!.Identity, _random.NextBits);
+        BootstrapProtocol formation = new(Name, _course!.Founders!, _directory!.Identity, _random.NextBits);
         _desk!.Formation = formation;
         Drive();
         foreach (Member other in formation.Others)
@@ -304,9 +309,9 @@ internal sealed class Seeker
         }
     }
 
-    private void ExchangeOnWith(Member other, FormationProtocol formation)
+    private void ExchangeOnWith(Member other, BootstrapProtocol formation)
     {
-        if (_desk is { } desk && ReferenceEquals(desk.Formation, formation) && _directory!.Identity is not { State: FormationState.Formed })
+        if (_desk is { } desk && ReferenceEquals(desk.Formation, formation) && _directory!.Identity is not { State: BootstrapPhase.Formed })
         {
             Exchange(other, desk);
             In(ExchangeUs, () => ExchangeOnWith(other, formation));
@@ -326,7 +331,7 @@ internal sealed class Seeker
     }
 
     // True if the process keeps running.
-    private bool Take(FormationStatus status)
+    private bool Take(BootstrapStatus status)
     {
         int life = Life;
         if (_desk is { Formation: { } formation } && formation.Receive(status, Machine.NowMs))
@@ -346,7 +351,7 @@ internal sealed class Seeker
         }
 
         _isChangePlanned = true;
-        In(_random.Between(1, ChangedUsMax), () =>
+        In(_random.Between(1, MaxChangedUs), () =>
         {
             _isChangePlanned = false;
             if (_desk is { Formation: { } formation } desk)
@@ -361,13 +366,13 @@ internal sealed class Seeker
 
     private void Drive()
     {
-        FormationStep step = _desk!.Formation!.Advance(Write);
+        BootstrapStep step = _desk!.Formation!.Advance(Write);
         switch (step.Action)
         {
-            case FormationAction.Formed:
+            case BootstrapAction.Formed:
                 _founding.Formed(this, step.Identity!);
                 break;
-            case FormationAction.Stop:
+            case BootstrapAction.Stop:
                 Kill($"exit code 3: {step.Reason}");
                 _founding.Refused(this);
                 break;

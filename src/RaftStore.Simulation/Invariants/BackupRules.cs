@@ -1,9 +1,14 @@
 using System.Text;
 using RaftStore.Kv;
-using RaftStore.Node;
-using RaftStore.Storage;
+using RaftStore.Kv.Reads;
+using RaftStore.Node.Recovery;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Workload;
+using RaftStore.Simulation.World;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Checks backups: a complete one restores exactly the revision that it was taken at, and one that is cut or has a single changed byte is
 /// refused.</summary>
@@ -18,11 +23,11 @@ internal sealed class BackupRules(World world, RandomStream random)
     public void Check(byte[] stream, KvView named, long begun)
     {
         SimulatedDisk disk = DiskWith(stream);
-        KeptSnapshot kept = KeptSnapshot.Check(disk, Path);
+        BackupFile kept = BackupFile.Check(disk, Path);
         ClusterInvariants.Check(
             kept.Cluster == world.Cluster && kept.Facts.Revision == named.Revision && kept.Facts.StateHash == named.Hash,
             $"a backup of revision {named.Revision} with hash {named.Hash} says that it is {kept.Facts}");
-        KvView loaded = KeptSnapshot.Load(disk, Path).Current;
+        KvView loaded = BackupFile.Load(disk, Path).Current;
         ClusterInvariants.Check(loaded.Revision == named.Revision && loaded.Hash == named.Hash,
             $"a backup of revision {named.Revision} with hash {named.Hash} loads to {loaded.Revision} with {loaded.Hash}");
         Compare(loaded, begun);
@@ -32,7 +37,7 @@ internal sealed class BackupRules(World world, RandomStream random)
         CheckRefused(stream, "one bit changed");
         if (random.OneIn(RestoreOneIn))
         {
-            RestoreRules.Check(world, random, disk, () => KeptSnapshot.Load(disk, Path), kept.Metadata.LastIncluded.Term);
+            RestoreRules.Check(world, random, disk, () => BackupFile.Load(disk, Path), kept.Metadata.LastIncluded.Term);
         }
     }
 
@@ -47,7 +52,7 @@ internal sealed class BackupRules(World world, RandomStream random)
     {
         try
         {
-            KeptSnapshot.Check(DiskWith(stream), Path);
+            BackupFile.Check(DiskWith(stream), Path);
         }
         catch (DataDirectoryException)
         {

@@ -1,32 +1,36 @@
 using RaftStore.Node;
 using RaftStore.Node.Calls;
 using RaftStore.Node.Forwarding;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.World;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to fill the larger ones, so each is also compared with the objects
 /// it should count. That finds double counting and leaks long before the limit is reached.</summary>
 internal static class BoundRules
 {
     /// <summary>Maximum bytes of a log that can be ready for writing: the one in use, the retained spares, and one more.</summary>
-    private static readonly long LogBytesMax = (SimulatedMachine.Wal.RecycledSegmentsMax + 2) * SimulatedMachine.Wal.SegmentBytes;
+    private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
 
     /// <summary>Called when a pump has run.</summary>
     public static void Check(SimulatedMachine machine)
     {
         Replica replica = machine.Replica!;
         CheckCore(machine.Id, replica.Core);
-        CheckInput(machine.Id, replica.InputLoad, replica.PumpLoad, replica.Options);
-        CheckPump(machine.Id, replica.PumpLoad);
-        Check(machine.Id, "waiting snapshot chunks", replica.SnapshotWorker.WaitingChunks, SnapshotWorker.ChunksMax);
+        CheckInput(machine.Id, replica.InputLoad, replica.LoopLoad, replica.Options);
+        CheckPump(machine.Id, replica.LoopLoad);
+        Check(machine.Id, "waiting snapshot chunks", replica.SnapshotWorker.WaitingChunks, SnapshotWorker.MaxChunks);
         foreach (Progress follower in replica.Core.Followers)
         {
             CheckWindow(machine.Id, follower, replica.Core.Options);
             Check(machine.Id, $"bytes read from disk for {follower.Id}", follower.Backlog.Bytes, (2L * replica.Core.Options.BacklogBytes)
-                + EntryBatch.LengthBytesMax);
+                + EntryBatch.MaxLengthBytes);
         }
     }
 
@@ -51,7 +55,7 @@ internal static class BoundRules
         // Entries that this node's disk lacks stay in memory, however full the window is.
         bool mustKeep = log.Count > 0 && log[0].LastIndex > core.DurableIndex;
         Check(id, "bytes of applied entries that are kept", mustKeep ? 0 : log.AppliedBytes, core.Options.CatchUpBytes);
-        Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.PendingReadsMax);
+        Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.MaxPendingReads);
 
         // The leader refuses proposals based on this number, so it must return to zero together with the entries it counts. Entries that the leader starts
         // with, its first entry and configurations are always accepted.
@@ -60,39 +64,39 @@ internal static class BoundRules
             $"{id} has applied {log.AppliedIndex} of a log up to {log.Last} and counts {log.UnappliedBytes} bytes unapplied");
         if (core.Role == RaftRole.Leader)
         {
-            Check(id, "bytes not applied", log.UnappliedBytes, core.Options.UnappliedBytesMax + EntryBatch.LengthBytesMax);
+            Check(id, "bytes not applied", log.UnappliedBytes, core.Options.MaxUnappliedBytes + EntryBatch.MaxLengthBytes);
         }
     }
 
     private static void CheckWindow(NodeId id, Progress follower, RaftOptions options)
     {
         InflightWindow window = follower.Inflight;
-        bool isWithin = window.OnTheWay <= options.InflightMessagesMax && window.Bytes >= 0 && (window.Bytes <= options.InflightBytesMax || window.Count == 1);
+        bool isWithin = window.OnTheWay <= options.MaxInflightMessages && window.Bytes >= 0 && (window.Bytes <= options.MaxInflightBytes || window.Count == 1);
         ClusterInvariants.Check(
             isWithin && (window.Count == 0) == (window.Bytes == 0) && (window.Count == 0 || follower.State == ProgressState.Replicate),
             $"{id} has {window.Count} messages of {window.Bytes} bytes in flight to {follower.Id}, {window.OnTheWay} of them perhaps on the way, in state "
-                + $"{follower.State}; the limits are {options.InflightMessagesMax} and {options.InflightBytesMax}");
+                + $"{follower.State}; the limits are {options.MaxInflightMessages} and {options.MaxInflightBytes}");
     }
 
     // Between two passes, every accepted caller waits in exactly one place.
-    private static void CheckInput(NodeId id, InputLoad input, PumpLoad pump, NodeOptions options)
+    private static void CheckInput(NodeId id, InputLoad input, LoopLoad pump, NodeOptions options)
     {
-        Check(id, "waiting callers", input.Waiters, options.WaitersMax);
-        Check(id, "held bytes of commands", input.HeldBytes, options.InputBytesMax);
-        Check(id, "bytes of waiting frames", input.FrameBytes, InputQueue.FrameBytesMax);
-        Check(id, "waiting questions", input.Inquiries, InputQueue.InquiriesMax);
+        Check(id, "waiting callers", input.Waiters, options.MaxWaiters);
+        Check(id, "held bytes of commands", input.HeldBytes, options.MaxInputBytes);
+        Check(id, "bytes of waiting frames", input.FrameBytes, InputQueue.MaxFrameBytes);
+        Check(id, "waiting questions", input.Inquiries, InputQueue.MaxInquiries);
         ClusterInvariants.Check(input.Waiters == pump.Writes + pump.Reads,
             $"{id} counts {input.Waiters} waiting callers, but holds {pump.Writes} writes and {pump.Reads} reads");
         ClusterInvariants.Check(pump.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
     }
 
-    private static void CheckPump(NodeId id, PumpLoad pump)
+    private static void CheckPump(NodeId id, LoopLoad pump)
     {
-        Check(id, "groups of confirmed reads", pump.ConfirmedGroups, ReadPath.ConfirmedGroupsMax);
-        Check(id, "questions to other members", pump.Calls, MemberCalls.AskedMax);
-        Check(id, "senders of forwarded writes", pump.ForwardSenders, ForwardGate.SendersMax);
-        Check(id, "bytes waiting to be logged", pump.LogBytes, LogBytesMax);
-        Check(id, "messages waiting for the disk", pump.HeldMessages, HeldMessages.CountMax);
+        Check(id, "groups of confirmed reads", pump.ConfirmedGroups, ReadPath.MaxConfirmedGroups);
+        Check(id, "questions to other members", pump.Calls, PeerRpc.MaxAsked);
+        Check(id, "senders of forwarded writes", pump.ForwardSenders, ForwardDeduplicator.MaxSenders);
+        Check(id, "bytes waiting to be logged", pump.LogBytes, MaxLogBytes);
+        Check(id, "messages waiting for the disk", pump.HeldMessages, HeldMessages.MaxCount);
     }
 
     private static void Check(NodeId id, string what, long count, long most)

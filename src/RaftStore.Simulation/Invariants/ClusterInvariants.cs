@@ -4,9 +4,14 @@ using System.Runtime.InteropServices;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Forwarding;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Rules that are checked after every step, one sentence each. <see cref="MessageRules"/>, <see cref="ResendRules"/> and <see cref="ReadRules"/>
 /// check messages, <see cref="LogRules"/> checks logs, <see cref="PlatterRules"/> the platters, <see cref="BoundRules"/> limits, and

@@ -1,7 +1,11 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Rules about the membership, one sentence each.</summary>
 internal sealed class ConfigurationRules

@@ -1,14 +1,21 @@
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Checks how startup reacts to a single disk fault: it refuses and names the file, or it finds everything that was there. It never takes part with
 /// a shortened log, a different vote or a different state. Tested on copies of disks in use, as a killed process would leave them.</summary>
 internal sealed class DamageRules
 {
-    private const long EveryUsMax = 8_000_000;
+    private const long MaxEveryUs = 8_000_000;
 
     private readonly World _world;
     private readonly RandomStream _random;
@@ -19,7 +26,7 @@ internal sealed class DamageRules
         _random = new RandomStream(world.Seed, "damage");
     }
 
-    public void Start() => _world.Events.After(_random.Between(1, EveryUsMax), () =>
+    public void Start() => _world.Events.After(_random.Between(1, MaxEveryUs), () =>
     {
         if (_world.IsHealed)
         {

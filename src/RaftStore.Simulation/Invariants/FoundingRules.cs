@@ -1,14 +1,17 @@
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Founding;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Rules for machines that found a cluster and know only a DNS name and the number of founders, one sentence each.</summary>
 internal sealed class FoundingRules(World world)
 {
     /// <summary>A node may forget machines that it has not heard of for this long, in microseconds; clocks run fast.</summary>
-    private const long RememberedUs = FounderSearch.ForgottenAfterMs * 1000 / 2;
+    private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
     private readonly SortedDictionary<ulong, Founded> _formed = [];
@@ -43,13 +46,13 @@ internal sealed class FoundingRules(World world)
 
         CheckList(seeker, identity);
         ClusterInvariants.Check(
-            before is null || FoundingList.AreEqual(before.Founders, identity.Founders),
+            before is null || InitialCluster.AreEqual(before.Founders, identity.Founders),
             $"{seeker.Name} was durably founding {Describe(before?.Founders)}, but gives that up for {Describe(identity.Founders)}");
         ClusterInvariants.Check(
-            before is not { State: FormationState.Formed } || (identity.State == FormationState.Formed && identity.Cluster == before.Cluster),
+            before is not { State: BootstrapPhase.Formed } || (identity.State == BootstrapPhase.Formed && identity.Cluster == before.Cluster),
             $"{seeker.Name} was formed in cluster {before?.Cluster}, but is now {identity.State} in {identity.Cluster}");
         _durable[seeker.Name] = identity;
-        if (identity.State == FormationState.Formed)
+        if (identity.State == BootstrapPhase.Formed)
         {
             NoteFormed(seeker.Name, identity);
         }
@@ -80,7 +83,7 @@ internal sealed class FoundingRules(World world)
             _formed.Add(identity.Cluster.Value, founded = new Founded(identity.Cluster, identity.Founders));
         }
 
-        ClusterInvariants.Check(FoundingList.AreEqual(founded.List, identity.Founders),
+        ClusterInvariants.Check(InitialCluster.AreEqual(founded.List, identity.Founders),
             $"cluster {identity.Cluster} has the founders {Describe(founded.List)}, but {name} has {Describe(identity.Founders)}");
         founded.Formed.Add(name);
         if (founded.HasMajority)

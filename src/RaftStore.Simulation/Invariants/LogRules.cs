@@ -1,6 +1,8 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Rules about the logs in memory.</summary>
 internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules configurations, ModelRules model)

@@ -1,6 +1,9 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Rules about messages: no second vote in a term, and nothing that is not durable.</summary>
 internal sealed class MessageRules(ClusterInvariants invariants)

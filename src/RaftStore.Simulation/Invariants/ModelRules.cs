@@ -2,8 +2,11 @@ using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Model;
+using RaftStore.Simulation.Workload;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and answers with it. Equal hashes cannot reveal a mistake that all
 /// nodes make; this can.</summary>
@@ -35,7 +38,7 @@ internal sealed class ModelRules(ClusterInvariants invariants)
         {
             ModelAnswer answer = entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? Apply(entry, batch.ClusterTimeMs) : default;
             KvLimits limits = Settings.Current.Limits;
-            while (_droppable < Keys.Revision - limits.HistoryRevisionsMin && batch.ClusterTimeMs - Keys[_droppable + 1].TimeMs >= limits.HistoryAgeMs)
+            while (_droppable < Keys.Revision - limits.MinHistoryRevisions && batch.ClusterTimeMs - Keys[_droppable + 1].TimeMs >= limits.HistoryAgeMs)
             {
                 _droppable++;
             }

@@ -1,9 +1,15 @@
 using RaftStore.Node;
 using RaftStore.Node.Codec;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Checks a node whose disk was restored from an older copy. It must stop, before it has sent anything, at the first heartbeat which shows that the
 /// leader remembers acknowledgements for entries that the copy lacks. If it does not know that leader, it must first have been without one for a long time.

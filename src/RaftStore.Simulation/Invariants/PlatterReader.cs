@@ -1,7 +1,11 @@
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.World;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Repeatedly reads a machine's platter with the product's own recovery. It skips the parts that an earlier read has checked, as long as the platter
 /// holds the same bytes there. Each read compares them with the previous one, so changes that the product did not make are noticed anywhere.</summary>

@@ -1,6 +1,8 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>I5, for the numbers that commits depend on: a node's durable index never goes back, and neither does the match index that a leader has for a
 /// member.</summary>

@@ -1,7 +1,10 @@
 using System.Collections.Immutable;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Checks from the messages alone when a leader may name an index for a linearizable read (thesis §6.4). A client would notice a mistake only if
 /// another leader's write happened at the same moment; this rule notices it at once.</summary>

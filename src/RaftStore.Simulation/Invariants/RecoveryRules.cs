@@ -1,8 +1,12 @@
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Recovers one member's disk as if all others were lost. It works at the end of a run on a copy of the platter, with the product's own code and in
 /// the same directory, and cuts the power at random operations.</summary>
@@ -11,9 +15,9 @@ internal sealed class RecoveryRules(World world)
     private const long RaiseBy = 1_000_000;
 
     /// <summary>The approximate number of disk operations of a recovery. Cuts are drawn from a slightly larger range, so some recoveries meet none.</summary>
-    private const int OperationsMax = 80;
+    private const int MaxOperations = 80;
 
-    private const int CutsMax = 3;
+    private const int MaxCuts = 3;
 
     private readonly RandomStream _random = new(world.Seed, "recovery");
 
@@ -32,7 +36,7 @@ internal sealed class RecoveryRules(World world)
         SimulatedDisk disk = lost.Disk.CopyOfPlatter();
         NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 2), lost.Name, lost.Address, lost.Replica!.View!.AppliedIndex + RaiseBy,
             lost.Replica.View.Revision + RaiseBy);
-        for (int cuts = 0; !TryRecover(lost, disk, plan, isCut: cuts < CutsMax); cuts++)
+        for (int cuts = 0; !TryRecover(lost, disk, plan, isCut: cuts < MaxCuts); cuts++)
         {
             disk.PowerCut();
             world.Invariants.Saw("power cut during a recovery");
@@ -47,7 +51,7 @@ internal sealed class RecoveryRules(World world)
     // The steps of "raftstore recover", repeated after each cut. False if the power was cut.
     private bool TryRecover(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan, bool isCut)
     {
-        disk.CutPowerAfter(isCut ? _random.Between(1, OperationsMax) : -1);
+        disk.CutPowerAfter(isCut ? _random.Between(1, MaxOperations) : -1);
         try
         {
             using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
@@ -57,7 +61,7 @@ internal sealed class RecoveryRules(World world)
             }
             else
             {
-                SurvivingState state = SurvivingState.Read(disk, directory);
+                QuorumLossRecovery state = QuorumLossRecovery.Read(disk, directory);
                 CheckOld(lost, state);
                 state.Replace(disk, directory, plan);
             }
@@ -79,7 +83,7 @@ internal sealed class RecoveryRules(World world)
             isNew = directory.Identity!.Cluster == plan.Cluster;
             if (!isNew)
             {
-                CheckOld(lost, SurvivingState.Read(disk, directory));
+                CheckOld(lost, QuorumLossRecovery.Read(disk, directory));
             }
         }
 
@@ -89,7 +93,7 @@ internal sealed class RecoveryRules(World world)
         }
     }
 
-    private static void CheckOld(SimulatedMachine lost, SurvivingState state)
+    private static void CheckOld(SimulatedMachine lost, QuorumLossRecovery state)
     {
         (long revision, string hash) = (state.Store.Current.Revision, state.Store.Current.Hash);
         ClusterInvariants.Check(
@@ -101,7 +105,7 @@ internal sealed class RecoveryRules(World world)
     private static void CheckNew(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
     {
         using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
-        ClusterInvariants.Check(directory.Identity is { State: FormationState.Formed } identity && identity.Cluster == plan.Cluster,
+        ClusterInvariants.Check(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
             $"{lost.Id} was recovered, but its directory belongs to {directory.Identity}");
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, SimulatedMachine.Wal, nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
@@ -120,6 +124,6 @@ internal sealed class RecoveryRules(World world)
         }
 
         using DataDirectory kept = DataDirectory.Open(disk, aside);
-        CheckOld(lost, SurvivingState.Read(disk, kept));
+        CheckOld(lost, QuorumLossRecovery.Read(disk, kept));
     }
 }

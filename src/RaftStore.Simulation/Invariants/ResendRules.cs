@@ -1,6 +1,8 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>A leader resends an entry to a follower only if it may have been lost. Slow links, paused processes and full windows lose nothing. If a leader
 /// resent entries whenever a follower is silent, it would fill a slow link with copies until nothing else gets through. A leader sends a snapshot only if its
@@ -8,7 +10,7 @@ namespace RaftStore.Simulation;
 internal sealed class ResendRules(World world, ClusterInvariants invariants)
 {
     /// <summary>Everything after a lost message is refused, and the refusal may come late: all messages sent until then are repeated too.</summary>
-    private const long RoundTripUsMax = 3_000_000;
+    private const long MaxRoundTripUs = 3_000_000;
 
     private readonly Dictionary<(NodeId From, NodeId To), Sendings> _sendings = [];
     private readonly Dictionary<(NodeId From, NodeId To), long> _refusedUs = [];
@@ -36,7 +38,7 @@ internal sealed class ResendRules(World world, ClusterInvariants invariants)
         if (world.Machine(chunk.To)?.Replica is { Status.Divergence: null } follower
             && world.Machine(chunk.From)!.Replica is { Status.DamagedLog: null } leader)
         {
-            long baseIndex = leader.BacklogWorker.LogBaseIndex;
+            long baseIndex = leader.LogFetchWorker.LogBaseIndex;
 
             // A chunk that has arrived is repeated until its sender knows.
             bool hasArrived = follower.Core.CommitIndex >= chunk.Snapshot.LastIncluded.Index;
@@ -61,7 +63,7 @@ internal sealed class ResendRules(World world, ClusterInvariants invariants)
             if (sendings.Last.TryGetValue(batch.FirstIndex, out (long AtUs, long Dropped) before))
             {
                 bool isOrdered = world.Network.Faults.IsOrdered;
-                bool mayBeLost = !isOrdered || before.Dropped != dropped || TroubledUs(way) >= before.AtUs - RoundTripUsMax;
+                bool mayBeLost = !isOrdered || before.Dropped != dropped || TroubledUs(way) >= before.AtUs - MaxRoundTripUs;
                 ClusterInvariants.Check(mayBeLost,
                     $"{append.From} sends {batch} to {append.To} again after {(world.Events.NowUs - before.AtUs) / 1000} ms, although nothing was lost "
                     + $"between them");

@@ -1,9 +1,14 @@
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Restores a backup into an empty directory, with a power cut at a random operation. It must leave the whole state, or a directory that no start
 /// accepts as a node's.</summary>
@@ -11,14 +16,14 @@ internal static class RestoreRules
 {
     private const long RaiseBy = 1_000_000;
     private const string Place = "/restored";
-    private const int OperationsMax = 50;
+    private const int MaxOperations = 50;
 
     public static void Check(World world, RandomStream random, SimulatedDisk disk, Func<KvStore> load, long term)
     {
         KvView backup = load().Current;
         long revision = backup.Revision + RaiseBy;
         NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 4), "restored", "restored:1", backup.AppliedIndex + RaiseBy, revision);
-        disk.CutPowerAfter(random.Between(1, OperationsMax));
+        disk.CutPowerAfter(random.Between(1, MaxOperations));
         try
         {
             plan.Write(disk, Place, load(), term);
@@ -57,10 +62,10 @@ internal static class RestoreRules
             return null;
         }
 
-        if (identity.State == FormationState.Forming)
+        if (identity.State == BootstrapPhase.Forming)
         {
             // The node finishes this by itself when it starts, since all founders are here.
-            directory.WriteIdentity(identity with { State = FormationState.Formed });
+            directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
         }
 
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, SimulatedMachine.Wal, nowMs: 0, () => 0);

@@ -1,7 +1,9 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Membership;
 
 /// <summary>A request to change the members or the leader, on its way through the node that was asked.</summary>
 internal sealed class Errand

@@ -1,6 +1,9 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Membership;
 
 /// <summary>Sends a leader requests at the worst moments: when its term has no committed entry, and during another change. It asks the core directly, since
 /// the pump would hold the request until it can succeed.</summary>

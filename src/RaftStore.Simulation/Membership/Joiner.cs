@@ -1,13 +1,16 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Membership;
 
 /// <summary>A machine with an empty disk that asks to join, like a node with <c>--join</c>, until it succeeds.</summary>
 internal sealed class Joiner
 {
-    private const long AskEveryUsMax = 800_000;
+    private const long MaxAskEveryUs = 800_000;
     private const long TimeoutMs = 4_000;
 
     /// <summary>Once in this many successes, the machine loses power before it hears of it, and asks again later.</summary>
@@ -34,7 +37,7 @@ internal sealed class Joiner
     public bool IsDone { get; private set; }
 
     /// <summary>Asks from time to time.</summary>
-    public void Begin() => _world.Events.After(_random.Between(1, AskEveryUsMax), Ask);
+    public void Begin() => _world.Events.After(_random.Between(1, MaxAskEveryUs), Ask);
 
     private void Ask()
     {
@@ -94,6 +97,6 @@ internal sealed class Joiner
 
         IsDone = true;
         _world.Trace.Tell($"{_machine.Name} joins as {self.Id}");
-        _world.Admit(_machine, new NodeIdentity(_world.Cluster, self.Id, _machine.Name, FormationState.Formed, members) { Instance = instance });
+        _world.Admit(_machine, new NodeIdentity(_world.Cluster, self.Id, _machine.Name, BootstrapPhase.Formed, members) { Instance = instance });
     }
 }

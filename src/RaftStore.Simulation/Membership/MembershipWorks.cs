@@ -1,7 +1,11 @@
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Membership;
 
 /// <summary>Everything that people do to the membership in a run: current errands, joining machines and lost disks.</summary>
 internal sealed class MembershipWorks
@@ -167,7 +171,7 @@ internal sealed class MembershipWorks
     // Checks how founders treat a node with an empty disk, by running the product's formation protocol without a network.
     private void FormAgain(string name)
     {
-        FormationProtocol empty = new(name, _world.Founders, identity: null, _random.NextBits);
+        BootstrapProtocol empty = new(name, _world.Founders, identity: null, _random.NextBits);
         foreach (SimulatedMachine other in _world.Machines)
         {
             if (!other.IsUp || other.Name == name || other.Identity is not { Instance: 0 } identity)
@@ -175,15 +179,15 @@ internal sealed class MembershipWorks
                 continue;
             }
 
-            FormationProtocol formed = new(other.Name, _world.Founders, identity, _random.NextBits);
+            BootstrapProtocol formed = new(other.Name, _world.Founders, identity, _random.NextBits);
             for (int round = 0; round < 3; round++)
             {
                 formed.Receive(empty.StatusFor(other.Name), _world.Events.NowMs);
                 empty.Receive(formed.StatusFor(name), _world.Events.NowMs);
             }
 
-            FormationAction action = empty.Next().Action;
-            ClusterInvariants.Check(action == FormationAction.Stop,
+            BootstrapAction action = empty.Next().Action;
+            ClusterInvariants.Check(action == BootstrapAction.Stop,
                 $"{name} has lost its disk, meets {other.Name} of a formed cluster, and chooses {action}");
             _world.Invariants.Saw("wiped founder refused");
         }

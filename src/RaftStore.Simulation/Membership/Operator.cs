@@ -1,14 +1,17 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Membership;
 
 /// <summary>An operator who looks after the cluster, one errand at a time, through any node that answers.</summary>
 internal sealed class Operator
 {
-    private const int MembersMax = 7;
-    private const int MachinesMax = 14;
-    private const long TimeoutMsMax = 6_000;
+    private const int MaxMembers = 7;
+    private const int MaxMachines = 14;
+    private const long MaxTimeoutMs = 6_000;
 
     private readonly World _world;
     private readonly RandomStream _random;
@@ -45,7 +48,7 @@ internal sealed class Operator
 
     private bool TryBringIn(Configuration members)
     {
-        if (members.Members.Length < MembersMax && _world.Machines.Count < MachinesMax)
+        if (members.Members.Length < MaxMembers && _world.Machines.Count < MaxMachines)
         {
             NodeId replaces = _random.OneIn(3) ? members.VoterIds[_random.Below(members.VoterIds.Length)] : NodeId.None;
             _world.Membership.Join(_world.AddMachine(), promotesItself: !_random.OneIn(4), replaces);
@@ -58,7 +61,7 @@ internal sealed class Operator
     private bool TryAddNobody(SimulatedMachine asked, Configuration members)
     {
         string name = $"nobody-{_random.NextBits():x}";
-        return members.Members.Length < MembersMax && members.Learners.Length < 2
+        return members.Members.Length < MaxMembers && members.Learners.Length < 2
             && Change(asked, new AddLearner(name, $"{name}:1", string.Empty, PromotesItself: true, NodeId.None, Instance: 0));
     }
 
@@ -85,7 +88,7 @@ internal sealed class Operator
 
     private bool Change(SimulatedMachine asked, MembershipChange change)
     {
-        _world.Membership.Run(Errand.Change(asked, change, _random.Between(500, TimeoutMsMax), outcome =>
+        _world.Membership.Run(Errand.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
         {
             _world.Trace.Tell($"an operator asks {asked.Id} to {InWords(change)}: {PlainWords.Of(outcome.Result)}");
             _world.Invariants.Saw($"operator was told {outcome.Result}");
@@ -100,7 +103,7 @@ internal sealed class Operator
     private bool Transfer(SimulatedMachine asked, Configuration members)
     {
         NodeId target = _random.OneIn(4) ? NodeId.None : Any(members).Id;
-        _world.Membership.Run(Errand.Transfer(asked, target, _random.Between(500, TimeoutMsMax), outcome =>
+        _world.Membership.Run(Errand.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
         {
             _world.Trace.Tell(
                 $"an operator asks {asked.Id} to make {(target.IsNone ? "another machine" : target)} lead: "

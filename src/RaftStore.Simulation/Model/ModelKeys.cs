@@ -2,7 +2,7 @@ using System.Text;
 using RaftStore.Kv;
 using RaftStore.Node;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Model;
 
 /// <summary>The keys of <see cref="ModelStore"/>, and every change ever made to them.</summary>
 internal sealed class ModelKeys

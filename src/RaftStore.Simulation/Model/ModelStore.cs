@@ -1,8 +1,10 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
 using RaftStore.Kv.Transactions;
+using RaftStore.Simulation.Invariants;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Model;
 
 /// <summary>The parts of a result that the model predicts.</summary>
 internal readonly record struct ModelAnswer(KvStatus Status, long Revision, long Version, long Lease);
@@ -46,7 +48,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
         _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
         _ when CommandLayout.TryRead(command, out UpgradeRulesCommand upgrade) => Upgrade(upgrade.Version),
-        _ when CommandLayout.TryRead(command, out OnceCommand once) => Once(once),
+        _ when CommandLayout.TryRead(command, out IdempotentCommand once) => Once(once),
         _ when CommandLayout.TryRead(command, out FencedCommand fenced)
             => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Answer(KvStatus.FenceFailed),
         _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
@@ -187,7 +189,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
     }
 
     // A run is too short for a result to be forgotten because of its age.
-    private ModelAnswer Once(OnceCommand once)
+    private ModelAnswer Once(IdempotentCommand once)
     {
         bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);
         if (isOpen && !_remembered.ContainsKey(once.Key))

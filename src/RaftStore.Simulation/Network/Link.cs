@@ -1,4 +1,4 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Network;
 
 /// <summary>One direction between two machines, with its three connections.</summary>
 internal sealed class Link

@@ -1,4 +1,4 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Network;
 
 /// <summary>What happened to the frames of a run.</summary>
 public sealed class NetworkCounts

@@ -1,13 +1,13 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Network;
 
 /// <summary>How unreliable the network is, drawn once per run. Parts per thousand are of frames.</summary>
 /// <param name="LossPerMille">Frames that never arrive.</param>
 /// <param name="ReplayPerMille">Frames that arrive a second time, later.</param>
-/// <param name="DelayUsMax">The longest normal delay, in microseconds.</param>
+/// <param name="MaxDelayUs">The longest normal delay, in microseconds.</param>
 /// <param name="SlowPerMille">Frames delayed by up to half a second, so that others overtake them.</param>
 /// <param name="IsOrdered">Whether the frames of a connection arrive in the order they were sent, as with TCP. Then only frames of an older connection, and
 /// repeated ones, can be out of order.</param>
-public sealed record NetworkFaults(int LossPerMille, int ReplayPerMille, long DelayUsMax, int SlowPerMille, bool IsOrdered = false)
+public sealed record NetworkFaults(int LossPerMille, int ReplayPerMille, long MaxDelayUs, int SlowPerMille, bool IsOrdered = false)
 {
     /// <summary>A network without faults.</summary>
     public static readonly NetworkFaults None = new(0, 0, 300, 0);

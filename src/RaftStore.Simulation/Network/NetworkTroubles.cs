@@ -1,4 +1,4 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Network;
 
 /// <summary>Faults of the links between machines.</summary>
 [Flags]

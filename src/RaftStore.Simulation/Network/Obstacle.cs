@@ -1,6 +1,6 @@
 using RaftStore.Raft;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Network;
 
 /// <summary>Directions that are blocked while this obstacle exists. Several obstacles may block the same direction.</summary>
 public sealed class Obstacle(IReadOnlyList<(NodeId From, NodeId To)> directions)

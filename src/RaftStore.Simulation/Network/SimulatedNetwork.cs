@@ -1,17 +1,19 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Time;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Network;
 
 /// <summary>Carries encoded frames between machines: late, twice, out of order or not at all. Each ordered pair of machines has its own link, which can be
 /// cut, narrow or half-open, so one-way faults are possible.</summary>
 public sealed class SimulatedNetwork
 {
-    private const long DelayUsMin = 20;
-    private const long SlowUsMax = 500_000;
+    private const long MinDelayUs = 20;
+    private const long MaxSlowUs = 500_000;
 
     /// <summary>A frame that would leave later than this is refused, as by a full queue.</summary>
-    private const long QueuedUsMax = 2_000_000;
+    private const long MaxQueuedUs = 2_000_000;
 
     private readonly EventHeap _events;
     private readonly RandomStream _random;
@@ -178,7 +180,7 @@ public sealed class SimulatedNetwork
         }
 
         long leavesAtUs = Math.Max(_events.NowUs, connection.FreeAtUs) + (lengthBytes * 1_000_000L / link.BytesPerSecond);
-        if (connection.FreeAtUs > _events.NowUs + QueuedUsMax)
+        if (connection.FreeAtUs > _events.NowUs + MaxQueuedUs)
         {
             Counts.Refused++;
             return false;
@@ -192,8 +194,8 @@ public sealed class SimulatedNetwork
 
     private long DrawDelayUs()
     {
-        long delayUs = _random.Between(DelayUsMin, Faults.DelayUsMax);
-        return _random.PerMille(Faults.SlowPerMille) ? delayUs + _random.Between(0, SlowUsMax) : delayUs;
+        long delayUs = _random.Between(MinDelayUs, Faults.MaxDelayUs);
+        return _random.PerMille(Faults.SlowPerMille) ? delayUs + _random.Between(0, MaxSlowUs) : delayUs;
     }
 
     private void Plan(Link link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => _events.At(atUs, () =>

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Time;
 
 /// <summary>Future events, ordered by virtual time. Events at the same time come in random order, so that a run does not depend on the order in which they
 /// were scheduled.</summary>

@@ -1,4 +1,4 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Time;
 
 /// <summary>A stream of pseudo-random numbers that depends only on a seed and a name, so that one subsystem's draws never affect another's. SplitMix64
 /// (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", OOPSLA 2014).</summary>

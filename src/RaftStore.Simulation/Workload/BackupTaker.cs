@@ -1,14 +1,17 @@
 using RaftStore.Node;
-using RaftStore.Storage;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
+using RaftStore.Storage.Snapshots;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>Takes backups of running machines, like <c>GET /v1/snapshot</c>. Some backups wait for a read confirmation first. Then it captures the state, and
 /// receives its bytes step by step while the faults continue.</summary>
 internal sealed class BackupTaker
 {
-    private const long EveryUsMax = 6_000_000;
-    private const long StepUsMax = 400_000;
+    private const long MaxEveryUs = 6_000_000;
+    private const long MaxStepUs = 400_000;
     private const long TimeoutMs = 3_000;
 
     private readonly World _world;
@@ -27,7 +30,7 @@ internal sealed class BackupTaker
     }
 
     /// <summary>Waits, and then takes a backup.</summary>
-    public void Start() => _world.Events.After(_random.Between(1, EveryUsMax), () =>
+    public void Start() => _world.Events.After(_random.Between(1, MaxEveryUs), () =>
     {
         if (_world.IsHealed)
         {
@@ -128,7 +131,7 @@ internal sealed class BackupTaker
             }
             else if (steps.MoveNext())
             {
-                _world.Events.After(_random.Between(1, StepUsMax), Go);
+                _world.Events.After(_random.Between(1, MaxStepUs), Go);
                 return;
             }
             else

@@ -1,8 +1,10 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Simulation.World;
 using RaftStore.Verification;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>I11: records every client request and its outcome, to search for a single order that explains all answers. Requests with an unknown outcome may
 /// have taken effect or not.</summary>
@@ -13,7 +15,7 @@ internal sealed class ClientHistory(World world)
     private const string EndOfKeys = "kez";
 
     /// <summary>No limit depends on the machine's speed, so that the seed alone decides the verdict.</summary>
-    private static readonly CheckOptions Options = new() { StepsMax = 20_000_000, Time = Timeout.InfiniteTimeSpan, UnitsPerSecond = 1_000_000 };
+    private static readonly CheckOptions Options = new() { MaxSteps = 20_000_000, Time = Timeout.InfiniteTimeSpan, UnitsPerSecond = 1_000_000 };
 
     private readonly List<Operation> _operations = [];
     private long _clock;

@@ -1,8 +1,14 @@
 using System.Globalization;
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Kv.Transactions;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>Requests about leases, locks, fences, repeated writes and transactions, and what their answers must say. Each client has at most one lease and
 /// one claim on the only lock. No other key than theirs is touched.</summary>
@@ -11,7 +17,7 @@ internal sealed class Coordination(World world)
     public const string Lock = "job";
 
     /// <summary>A clock that runs slow or fast may shorten a lease by this part of it, in the eyes of a perfect clock.</summary>
-    private const double ClockErrorMax = 0.5;
+    private const double MaxClockError = 0.5;
 
     private readonly Dictionary<int, Client> _clients = [];
     private readonly List<(string Id, byte[] Command)> _once = [];
@@ -69,7 +75,7 @@ internal sealed class Coordination(World world)
             case "renew" or "revoke" or "put" when result.Status == KvStatus.LeaseNotFound || result.Parts is [{ Status: KvStatus.LeaseNotFound }]:
                 long livedMs = (world.Events.NowUs - client.RenewedUs) / 1000;
                 ClusterInvariants.Check(
-                    livedMs >= client.TtlMs * (1 - ClockErrorMax), $"a lease of {client.TtlMs} ms ended {livedMs} ms after its last renewal");
+                    livedMs >= client.TtlMs * (1 - MaxClockError), $"a lease of {client.TtlMs} ms ended {livedMs} ms after its last renewal");
                 world.Invariants.Saw("lease ended by itself");
                 client.Lease = 0;
                 break;
@@ -107,7 +113,7 @@ internal sealed class Coordination(World world)
             bool ofSession = session != 0 && _random.OneIn(2);
             string onceKey = ofSession ? new SessionKey(session, _ids).ToString() : id;
             long acknowledged = ofSession ? Math.Max(0, _ids - 20) : 0;
-            _once.Add((id, OnceCommand.Encode(onceKey, PutCommand.Encode(key, Encoding.ASCII.GetBytes(id)), acknowledged).ToArray()));
+            _once.Add((id, IdempotentCommand.Encode(onceKey, PutCommand.Encode(key, Encoding.ASCII.GetBytes(id)), acknowledged).ToArray()));
         }
 
         (string chosen, byte[] command) = _once[_random.Below(_once.Count)];

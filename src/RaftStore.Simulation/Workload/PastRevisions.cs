@@ -1,8 +1,10 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Simulation.Faults;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>The values that clients read at revisions, past and present. A revision never changes, so every later read of it, on any machine, must return
 /// the same. Values that nobody wrote are ignored.</summary>

@@ -1,4 +1,4 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>An answer that has not arrived yet. It is polled and never awaited, because a continuation would run at a time chosen by another thread.</summary>
 internal sealed class Pending<T>(ValueTask<T> task)

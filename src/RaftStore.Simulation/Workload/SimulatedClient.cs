@@ -1,8 +1,12 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Node;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>A client with at most one request in progress. It never repeats a write.</summary>
 internal sealed class SimulatedClient

@@ -1,7 +1,8 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>The kinds of requests.</summary>
 internal enum RequestKind

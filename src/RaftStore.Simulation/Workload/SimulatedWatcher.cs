@@ -1,8 +1,13 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>One watch that lasts the whole run. It reads from a machine's published state, pauses, and moves to other machines. What it gets must be exactly
 /// the model's changes.</summary>

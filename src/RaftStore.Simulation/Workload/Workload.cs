@@ -1,8 +1,11 @@
 using System.Globalization;
 using RaftStore.Kv;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Verification;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>Clients that read and write a few keys through random machines, one request at a time each, and record the answers.</summary>
 internal sealed class Workload
@@ -10,11 +13,11 @@ internal sealed class Workload
     /// <summary>Written once in runs that corrupt a machine's state, and then only read, so that the false value stays.</summary>
     public const string LastingKey = "lasting";
 
-    private const int KeysMax = 8;
+    private const int MaxKeys = 8;
     private const int Watchers = 3;
     private const int ClientsPerMachine = 2;
-    private static readonly string[] Keys = [.. Enumerable.Range(0, KeysMax).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
-    private const long ThinkUsMax = 60_000;
+    private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
+    private const long MaxThinkUs = 60_000;
 
     private readonly World _world;
     private readonly RandomStream _random;
@@ -126,7 +129,7 @@ internal sealed class Workload
     }
 
     /// <summary>Draws how long a client waits if it found no machine to ask, in microseconds.</summary>
-    public long DrawRetryUs() => _random.Between(0, ThinkUsMax);
+    public long DrawRetryUs() => _random.Between(0, MaxThinkUs);
 
     /// <summary>Draws when a client starts its next request, in microseconds.</summary>
     /// <param name="dueUs">When its last request was due. If a rate is set, a late answer does not delay the next request.</param>
@@ -134,7 +137,7 @@ internal sealed class Workload
     {
         int perSecond = _world.Profile.OperationsPerSecond;
         return perSecond == 0 || _world.IsHealed
-            ? _world.Events.NowUs + _random.Between(0, ThinkUsMax)
+            ? _world.Events.NowUs + _random.Between(0, MaxThinkUs)
             : dueUs + _random.Between(0, 2_000_000L * _clients.Count / perSecond);
     }
 
@@ -168,7 +171,7 @@ internal sealed class Workload
             return DrawAboutLasting(seenRevision);
         }
 
-        string key = KeyName(_random.Below(KeysMax));
+        string key = KeyName(_random.Below(MaxKeys));
         return _random.Below(30) switch
         {
             >= 26 => Coordination.Draw(client),
@@ -179,7 +182,7 @@ internal sealed class Workload
             < 15 => SimulatedRequest.Compact(Math.Max(0, _newestRevision + 3 - _random.Below(30))),
             15 => _random.OneIn(2)
                 ? SimulatedRequest.KeepHistory(_random.Below(2_000), _random.Below(20))
-                : SimulatedRequest.KeepHistory(KvLimits.Default.HistoryAgeMs, KvLimits.Default.HistoryRevisionsMin),
+                : SimulatedRequest.KeepHistory(KvLimits.Default.HistoryAgeMs, KvLimits.Default.MinHistoryRevisions),
             < 19 => SimulatedRequest.ReadAtLeast(key, seenRevision),
             < 22 => SimulatedRequest.ReadPast(key, Math.Max(0, _newestRevision + 3 - _random.Below(60))),
             _ => SimulatedRequest.Read(key),
@@ -204,9 +207,9 @@ internal sealed class Workload
         _past.Read(view, key, view.CompactedRevision + _random.Between(0, view.Revision - view.CompactedRevision));
     }
 
-    public SimulatedRequest LastWrite() => SimulatedRequest.Put(KeyName(_random.Below(KeysMax)), NextValue());
+    public SimulatedRequest LastWrite() => SimulatedRequest.Put(KeyName(_random.Below(MaxKeys)), NextValue());
 
-    public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(KeysMax)));
+    public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(MaxKeys)));
 
     /// <summary>Every watcher reads what is left. The cluster must have converged.</summary>
     public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));

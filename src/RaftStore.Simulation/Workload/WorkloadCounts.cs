@@ -1,4 +1,4 @@
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.Workload;
 
 /// <summary>How the requests of a run ended.</summary>
 public sealed class WorkloadCounts

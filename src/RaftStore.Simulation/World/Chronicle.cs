@@ -1,4 +1,6 @@
-namespace RaftStore.Simulation;
+using RaftStore.Simulation.Workload;
+
+namespace RaftStore.Simulation.World;
 
 /// <summary>Reports the cluster's progress once per virtual second, so that the story shows more than faults.</summary>
 internal sealed class Chronicle(World world)

@@ -1,6 +1,6 @@
-using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.World;
 
 /// <summary>Checks whether a healed cluster has settled: nothing is pending, and every running machine is a member with the same state.</summary>
 internal static class Convergence

@@ -1,10 +1,12 @@
-namespace RaftStore.Simulation;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.World;
 
 /// <summary>How a process learns that its member was removed, and stops.</summary>
 internal sealed class Departure
 {
     /// <summary>The product checks its pump's status ten times a second, and then shuts down normally.</summary>
-    private const long LeavingUsMax = 150_000;
+    private const long MaxLeavingUs = 150_000;
 
     /// <summary>A connection to some member is replaced once in this many ticks: every three seconds.</summary>
     private const int DialOneInTicks = 300;
@@ -31,7 +33,7 @@ internal sealed class Departure
         {
             _isBegun = true;
             _world.Trace.Tell($"{_machine.Id} was removed ({source})");
-            _machine.Plan(_random.Between(1_000, LeavingUsMax), _machine.Leave);
+            _machine.Plan(_random.Between(1_000, MaxLeavingUs), _machine.Leave);
         }
     }
 

@@ -1,8 +1,9 @@
 using RaftStore.Kv;
 using RaftStore.Node;
-using RaftStore.Node.Pump;
+using RaftStore.Node.Loop;
+using RaftStore.Simulation.Invariants;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.World;
 
 /// <summary>Makes a machine's pump take time for the entries it applies. A simulated event takes no time, so the pump's clock runs ahead by the state
 /// machine's work, and the next pass waits until virtual time has caught up.</summary>

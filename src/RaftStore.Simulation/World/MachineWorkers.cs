@@ -1,12 +1,13 @@
-using RaftStore.Storage;
+using RaftStore.Simulation.Time;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.World;
 
 /// <summary>The workers that a machine has in addition to its pump: the log writer, the snapshot worker, and the reader for followers that are behind. The
 /// world's events decide when each gets access to the disk.</summary>
 internal sealed class MachineWorkers
 {
-    private const long StallUsMax = 3_000_000;
+    private const long MaxStallUs = 3_000_000;
 
     private readonly World _world;
     private readonly SimulatedMachine _machine;
@@ -45,7 +46,7 @@ internal sealed class MachineWorkers
             _logPlanned = true;
             bool stalls = _diskTimes.PerMille(_world.Profile.DiskStallPerMille) && !_world.IsHealed;
             _world.Invariants.Saw("disk stalled", stalls ? 1 : 0);
-            _machine.Plan(stalls ? _diskTimes.Between(10_000, StallUsMax) : _diskTimes.Between(80, 2_000), _runLog);
+            _machine.Plan(stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000), _runLog);
         }
 
         if (!_snapshotsPlanned && _machine.Replica!.SnapshotWorker.HasWork)
@@ -54,7 +55,7 @@ internal sealed class MachineWorkers
             _machine.Plan(_diskTimes.Between(200, 5_000), () => OnDisk(RunSnapshots));
         }
 
-        if (!_backlogsPlanned && _machine.Replica!.BacklogWorker.HasWork)
+        if (!_backlogsPlanned && _machine.Replica!.LogFetchWorker.HasWork)
         {
             _backlogsPlanned = true;
             _machine.Plan(_diskTimes.Between(50, 5_000), () => OnDisk(RunBacklogs));
@@ -81,7 +82,7 @@ internal sealed class MachineWorkers
     private void RunBacklogs()
     {
         _backlogsPlanned = false;
-        _machine.Replica!.BacklogWorker.RunOnce();
+        _machine.Replica!.LogFetchWorker.RunOnce();
         _world.Invariants.Saw("entries read from disk for a follower");
     }
 

@@ -1,8 +1,13 @@
 using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
 using RaftStore.Storage;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.World;
 
 /// <summary>A machine: its disk, its clock, and its process, which runs the product's own code from the pump down. The world's events decide when the pump
 /// runs, when the log writer gets access to the disk, and whether that succeeds.</summary>
@@ -11,12 +16,12 @@ internal sealed class SimulatedMachine : IPeerTransport
     public const string DataPath = "/data";
 
     /// <summary>Small segments, so that runs have many.</summary>
-    public static readonly WalOptions Wal = new() { SegmentBytes = 128 << 10, RecycledSegmentsMax = 1 };
+    public static readonly WalOptions Wal = new() { SegmentBytes = 128 << 10, MaxRecycledSegments = 1 };
 
-    private const long PumpDelayUsMax = 150;
+    private const long MaxPumpDelayUs = 150;
 
     /// <summary>How long a pump's thread may be busy with other things: 20 ms for the log, 5 for applying, 5 for callers.</summary>
-    private const long PumpHeldUpUsMax = 30_000;
+    private const long MaxPumpHeldUpUs = 30_000;
 
     private const long TickUs = 10_000;
     private readonly World _world;
@@ -49,7 +54,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
         // Created once, because it is scheduled repeatedly.
         _runPump = RunPump;
-        int drift = world.Profile.DriftPercentMax;
+        int drift = world.Profile.MaxDriftPercent;
         _clockPercent = 100 + (drift == 0 ? 0 : (int)_random.Between(-drift, drift));
     }
 
@@ -257,15 +262,15 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>Schedules a pump pass for when its thread wakes up, or has finished its other work.</summary>
     public void PlanPumpSoon()
     {
-        long delayUs = _random.Between(1, PumpDelayUsMax);
-        PlanPump(!_pumpPlanned && _pumpTimes.PerMille(_world.Profile.PumpHeldUpPerMille) ? _pumpTimes.Between(delayUs, PumpHeldUpUsMax) : delayUs);
+        long delayUs = _random.Between(1, MaxPumpDelayUs);
+        PlanPump(!_pumpPlanned && _pumpTimes.PerMille(_world.Profile.PumpHeldUpPerMille) ? _pumpTimes.Between(delayUs, MaxPumpHeldUpUs) : delayUs);
     }
 
     private void Boot()
     {
         _directory = DataDirectory.Open(Disk, DataPath);
         NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
-        WalOptions wal = new() { SegmentBytes = Wal.SegmentBytes, RecycledSegmentsMax = Wal.RecycledSegmentsMax, KeptBytesMax = _world.Profile.KeptLogBytes };
+        WalOptions wal = new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxKeptBytes = _world.Profile.KeptLogBytes };
         RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => Exertion.NowUs);
         _wal = recovered.Log;
         _world.Invariants.Recovered(Id, recovered);

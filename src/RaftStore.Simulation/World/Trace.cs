@@ -1,12 +1,13 @@
 using System.Globalization;
+using RaftStore.Simulation.Time;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.World;
 
 /// <summary>What happened in a run: a hash over everything, which is the same for equal runs in any process, and the last lines of the story for failure
 /// messages.</summary>
 public sealed class Trace
 {
-    private const int LinesMax = 120;
+    private const int MaxLines = 120;
 
     private readonly EventHeap _events;
     private readonly Queue<string> _lines = new();
@@ -48,7 +49,7 @@ public sealed class Trace
         string timed = string.Create(CultureInfo.InvariantCulture, $"{_events.NowUs / 1000.0,10:F3} ms  {line}");
         _listener?.Invoke(timed);
         _lines.Enqueue(timed);
-        if (_lines.Count > LinesMax)
+        if (_lines.Count > MaxLines)
         {
             _lines.Dequeue();
         }

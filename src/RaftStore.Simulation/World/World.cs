@@ -1,16 +1,24 @@
 using System.Globalization;
 using RaftStore.Node;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Founding;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Workload;
 using RaftStore.Storage;
 
-namespace RaftStore.Simulation;
+namespace RaftStore.Simulation.World;
 
 /// <summary>One run: machines, network, clients and nemesis on one event heap. The first phase has faults, and only safety is required. Then everything is
 /// healed: every pending request must finish, and all states must converge.</summary>
 internal sealed class World
 {
-    private const long HealedUsMax = 60_000_000;
+    private const long MaxHealedUs = 60_000_000;
 
     private readonly List<SimulatedMachine> _machines = [];
     private readonly Intruder _intruder;
@@ -45,7 +53,7 @@ internal sealed class World
             return;
         }
 
-        Found(FoundingList.Create(Enumerable.Range(1, profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
+        Found(InitialCluster.Create(Enumerable.Range(1, profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
         foreach (Member founder in Founders.Voters)
         {
             AddMachine(founder.Name);
@@ -165,7 +173,7 @@ internal sealed class World
         Founding?.Run(RunUntil);
         foreach (Member founder in Founding is null ? Founders.Voters : [])
         {
-            Admit(_machines[(int)founder.Id.Value - 1], new NodeIdentity(Cluster, founder.Id, founder.Name, FormationState.Formed, Founders));
+            Admit(_machines[(int)founder.Id.Value - 1], new NodeIdentity(Cluster, founder.Id, founder.Name, BootstrapPhase.Formed, Founders));
         }
 
         Workload.Start();
@@ -181,7 +189,7 @@ internal sealed class World
         long healMs = Events.NowMs + faultyMs;
         RunUntil(() => Events.NowMs >= healMs);
         Heal();
-        long endUs = Events.NowUs + HealedUsMax;
+        long endUs = Events.NowUs + MaxHealedUs;
         RunUntil(() => Events.NowUs >= endUs || (Workload.IsFinished && Convergence.IsReached(this)));
         Invariants.AtEnd();
         SeeFrames(Network.Counts);

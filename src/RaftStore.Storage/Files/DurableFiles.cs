@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Files;
 
 /// <summary>Writes files that appear under their name complete and durable, or not at all.</summary>
 internal static class DurableFiles
@@ -64,16 +64,16 @@ internal static class DurableFiles
     }
 
     /// <summary>Reads a whole file.</summary>
-    /// <exception cref="DataDirectoryException">It is longer than <paramref name="lengthBytesMax"/>, so it cannot be the expected file. Nothing is
+    /// <exception cref="DataDirectoryException">It is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. Nothing is
     /// allocated for it.</exception>
-    internal static byte[] ReadWhole(IFileSystem files, string path, int lengthBytesMax)
+    internal static byte[] ReadWhole(IFileSystem files, string path, int maxLengthBytes)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
         long length = file.LengthBytes;
-        if (length > lengthBytesMax)
+        if (length > maxLengthBytes)
         {
-            throw new DataDirectoryException(path, lengthBytesMax,
-                $"the file has {length} bytes, but can have at most {lengthBytesMax}: it is damaged, or another program wrote it");
+            throw new DataDirectoryException(path, maxLengthBytes,
+                $"the file has {length} bytes, but can have at most {maxLengthBytes}: it is damaged, or another program wrote it");
         }
 
         byte[] content = new byte[length];

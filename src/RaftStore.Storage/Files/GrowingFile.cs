@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Files;
 
 /// <summary>Writes a file of any size from start to end, and syncs it as it grows. A single sync at the end could keep a slow disk busy for minutes,
 /// and the log's own syncs would wait behind it.</summary>
@@ -7,7 +7,7 @@ internal sealed class GrowingFile(IFile file) : IDisposable
 {
     /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s needs 20 ms for them; with smaller pieces, a disk that seeks would lose half its
     /// speed.</summary>
-    internal const int UnsyncedBytesMax = 2 << 20;
+    internal const int MaxUnsyncedBytes = 2 << 20;
 
     private long _syncedBytes;
 
@@ -20,11 +20,11 @@ internal sealed class GrowingFile(IFile file) : IDisposable
     {
         while (!bytes.IsEmpty)
         {
-            int count = (int)Math.Min(bytes.Length, UnsyncedBytesMax - (WrittenBytes - _syncedBytes));
+            int count = (int)Math.Min(bytes.Length, MaxUnsyncedBytes - (WrittenBytes - _syncedBytes));
             file.Write(WrittenBytes, bytes[..count]);
             WrittenBytes += count;
             bytes = bytes[count..];
-            if (WrittenBytes - _syncedBytes == UnsyncedBytesMax)
+            if (WrittenBytes - _syncedBytes == MaxUnsyncedBytes)
             {
                 DataSync();
             }
@@ -36,7 +36,7 @@ internal sealed class GrowingFile(IFile file) : IDisposable
     /// <param name="leftBytes">Where the earlier process's part ends.</param>
     internal void TakeOver(long leftBytes)
     {
-        byte[] piece = new byte[Math.Clamp(leftBytes - WrittenBytes, 0, UnsyncedBytesMax)];
+        byte[] piece = new byte[Math.Clamp(leftBytes - WrittenBytes, 0, MaxUnsyncedBytes)];
         int count = file.Read(WrittenBytes, piece);
         Append(piece.AsSpan(0, count));
     }

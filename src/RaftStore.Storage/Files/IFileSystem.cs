@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Files;
 
 /// <summary>How a file is opened.</summary>
 public enum FileOpenMode

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Files;
 
 /// <summary>System calls that the log needs and that the base class library either lacks (a directory's fsync, flock) or calls without reporting their
 /// errors (fdatasync). The numbers are Linux's, the same on x64 and Arm64.</summary>

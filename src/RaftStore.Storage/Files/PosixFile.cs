@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Files;
 
 /// <summary>A Linux file descriptor, which this object owns.</summary>
 internal sealed class PosixFile : IFile

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Files;
 
 /// <summary>The disk of a Linux machine. It uses system calls to see every error: the base class library's flush returns normally when fsync fails, and
 /// the library cannot sync a directory. Linux only.</summary>
@@ -10,7 +10,7 @@ public sealed class PosixFileSystem : IFileSystem
     private const uint DirectoryMode = 0x1C0; // 0700
 
     /// <summary>How many symbolic links to follow, as in the kernel.</summary>
-    private const int LinksMax = 40;
+    private const int MaxLinks = 40;
 
     /// <summary>Checks that this is Linux.</summary>
     /// <exception cref="PlatformNotSupportedException">The system is not Linux.</exception>
@@ -167,7 +167,7 @@ public sealed class PosixFileSystem : IFileSystem
     /// <exception cref="StorageIoException">Its directory does not exist, or the links lead in a circle.</exception>
     public static string FollowLinks(string path)
     {
-        for (int links = 0; links <= LinksMax; links++)
+        for (int links = 0; links <= MaxLinks; links++)
         {
             string parent = System.IO.Path.GetDirectoryName(path) is { Length: > 0 } given ? given : path.StartsWith('/') ? "/" : ".";
             string directory = Libc.RealPath(parent, buffer: 0) ?? throw Libc.Failure("open", parent);

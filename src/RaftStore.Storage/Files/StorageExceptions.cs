@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Files;
 
 /// <summary>Something is wrong with a file. The message says which file, where in it, and what to do.</summary>
 public abstract class StorageException : Exception

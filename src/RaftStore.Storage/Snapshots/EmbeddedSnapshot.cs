@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>A snapshot inside a file that etcd's client has saved.</summary>
 /// <remarks>The snapshot and the SHA-256 both begin at a multiple of 512 bytes; by the latter, etcd's client tells that the file is complete.
@@ -36,7 +37,7 @@ public static class EmbeddedSnapshot
         }
 
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        byte[] piece = new byte[SnapshotFormat.BlockBytesMax];
+        byte[] piece = new byte[SnapshotFormat.MaxBlockBytes];
         long hashAt = file.LengthBytes - SnapshotFormat.HashBytes;
         for (long offset = 0; offset < hashAt; offset += piece.Length)
         {

@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using RaftStore.Raft;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>Receives the next bytes of a snapshot file, in order.</summary>
 public delegate void SnapshotSink(ReadOnlySpan<byte> bytes);
@@ -46,9 +46,9 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(count, _buffer.Length - SnapshotFormat.BlockHeaderBytes - _count);
         _count += count;
-        while (_count >= SnapshotFormat.BlockBytesMax)
+        while (_count >= SnapshotFormat.MaxBlockBytes)
         {
-            WriteBlock(SnapshotFormat.BlockBytesMax);
+            WriteBlock(SnapshotFormat.MaxBlockBytes);
         }
     }
 
@@ -85,7 +85,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         int needed = SnapshotFormat.BlockHeaderBytes + _count + Math.Max(sizeHint, 1);
         if (needed > _buffer.Length)
         {
-            int doubled = Math.Min(2 * _buffer.Length, SnapshotFormat.BlockHeaderBytes + SnapshotFormat.BlockBytesMax);
+            int doubled = Math.Min(2 * _buffer.Length, SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes);
             Array.Resize(ref _buffer, Math.Max(needed, doubled));
         }
     }

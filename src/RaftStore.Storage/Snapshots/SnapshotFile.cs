@@ -1,6 +1,6 @@
 using RaftStore.Raft;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>A snapshot file that is complete, verified and durable.</summary>
 /// <param name="Metadata">What it includes; its length is that of the file.</param>

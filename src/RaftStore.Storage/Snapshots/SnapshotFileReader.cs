@@ -2,8 +2,9 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>Reads a snapshot's content from start to end. One thread at a time.</summary>
 public sealed class SnapshotFileReader : IDisposable
@@ -14,7 +15,7 @@ public sealed class SnapshotFileReader : IDisposable
     private readonly Action? _onVerified;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _expectedHash = new byte[SnapshotFormat.HashBytes];
-    private readonly byte[] _block = ArrayPool<byte>.Shared.Rent(SnapshotFormat.BlockHeaderBytes + SnapshotFormat.BlockBytesMax);
+    private readonly byte[] _block = ArrayPool<byte>.Shared.Rent(SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes);
     private readonly long _trailerStart;
     private readonly long _expectedBlocks;
     private long _offset;
@@ -76,7 +77,7 @@ public sealed class SnapshotFileReader : IDisposable
 
         Span<byte> head = _block.AsSpan(0, SnapshotFormat.BlockHeaderBytes);
         uint length = _file.Read(_offset, head) == head.Length ? BinaryPrimitives.ReadUInt32LittleEndian(head) : 0;
-        if (length is 0 or > SnapshotFormat.BlockBytesMax || length > _trailerStart - _offset - SnapshotFormat.BlockHeaderBytes)
+        if (length is 0 or > SnapshotFormat.MaxBlockBytes || length > _trailerStart - _offset - SnapshotFormat.BlockHeaderBytes)
         {
             throw SnapshotFormat.Damaged(_path, _offset, $"block {_blocks} claims {length} bytes");
         }

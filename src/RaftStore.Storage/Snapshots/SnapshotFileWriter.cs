@@ -1,7 +1,8 @@
 using System.Buffers;
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>Writes a snapshot's content to a file. One thread at a time.</summary>
 public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable

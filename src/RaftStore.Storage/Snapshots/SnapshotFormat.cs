@@ -2,8 +2,12 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Globalization;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>The bytes of a snapshot file.</summary>
 /// <remarks>
@@ -45,10 +49,10 @@ internal static class SnapshotFormat
     internal const int HashBytes = 32;
 
     /// <summary>The largest block. Blocks are read, checked and returned one at a time.</summary>
-    internal const int BlockBytesMax = 256 << 10;
+    internal const int MaxBlockBytes = 256 << 10;
 
     /// <summary>The longest accepted header; a configuration of a thousand members fits.</summary>
-    internal const int HeaderBytesMax = 1 << 20;
+    internal const int MaxHeaderBytes = 1 << 20;
 
     private const int FixedHeaderBytes = 48;
     private const int ChecksumBytes = 4;
@@ -80,7 +84,7 @@ internal static class SnapshotFormat
         target.Advance(FixedHeaderBytes);
         target.Write(configuration);
         byte[] header = [.. target.WrittenSpan, 0, 0, 0, 0];
-        Invariant.Check(header.Length <= HeaderBytesMax, $"a snapshot header cannot have {header.Length} bytes");
+        Invariant.Check(header.Length <= MaxHeaderBytes, $"a snapshot header cannot have {header.Length} bytes");
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), (uint)header.Length);
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(header.Length - ChecksumBytes), Crc32C.Compute(header.AsSpan(0, header.Length - ChecksumBytes)));
         return header;
@@ -109,7 +113,7 @@ internal static class SnapshotFormat
         }
 
         uint claimed = BinaryPrimitives.ReadUInt32LittleEndian(start[8..]);
-        if (claimed is < FixedHeaderBytes + ChecksumBytes or > HeaderBytesMax || claimed > fileBytes - TrailerBytes)
+        if (claimed is < FixedHeaderBytes + ChecksumBytes or > MaxHeaderBytes || claimed > fileBytes - TrailerBytes)
         {
             throw Damaged(path, offset + 8, $"its header claims {claimed} bytes, but the file has {fileBytes}");
         }

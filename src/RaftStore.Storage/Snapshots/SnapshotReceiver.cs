@@ -1,6 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>A snapshot that arrives from another node in chunks, in a temporary file. The file grows without gaps. Chunks may arrive twice and from
 /// several leaders, since the checksum of the whole file decides in the end.</summary>

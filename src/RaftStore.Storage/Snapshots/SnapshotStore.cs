@@ -1,13 +1,14 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Snapshots;
 
 /// <summary>The snapshots of a data directory. A file counts only under its final name, which it gets once its bytes are verified and durable (write,
 /// sync, rename, sync of the directory). One thread at a time.</summary>
 public sealed class SnapshotStore
 {
     /// <summary>How many files stay open for sending: one for each follower that can need a snapshot in a cluster of five.</summary>
-    private const int SendingMax = 4;
+    private const int MaxSending = 4;
 
     private readonly IFileSystem _files;
     private readonly string _directory;
@@ -112,7 +113,7 @@ public sealed class SnapshotStore
         int place = _sending.FindIndex(open => open.Snapshot.FileName == snapshot.FileName);
         if (place < 0)
         {
-            if (_sending.Count == SendingMax)
+            if (_sending.Count == MaxSending)
             {
                 CloseSending(0);
             }

@@ -1,7 +1,9 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>What a node computed when it applied its log. A replay must compute the same. The default value says nothing.</summary>
 /// <param name="Entry">A committed entry, the last one of its batch.</param>

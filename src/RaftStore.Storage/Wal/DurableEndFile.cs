@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>How far the log is known to be durable.</summary>
 /// <param name="Position">Everything before this position was synced.</param>
@@ -31,7 +32,7 @@ internal sealed class DurableEndFile : IDisposable
     internal static readonly DurableEnd Beginning = new(new LogPosition(1, 0), 0, 0, 0);
 
     /// <summary>Maximum epoch; a log opened every second for a century stays below it.</summary>
-    private const uint EpochMax = uint.MaxValue - 1;
+    private const uint MaxEpoch = uint.MaxValue - 1;
 
     private const uint Magic = 0x45445352; // "RSDE"
 
@@ -67,8 +68,8 @@ internal sealed class DurableEndFile : IDisposable
             BinaryPrimitives.ReadUInt32LittleEndian(payload[24..]),
             BinaryPrimitives.ReadInt64LittleEndian(payload[16..]),
             BinaryPrimitives.ReadUInt32LittleEndian(payload[28..]));
-        bool isSane = end.Position is { Segment: > 0 and <= SlotFile.CountMax, OffsetBytes: >= 0 and <= SlotFile.CountMax }
-            && end is { LastIndex: >= 0 and <= SlotFile.CountMax, Epoch: <= EpochMax };
+        bool isSane = end.Position is { Segment: > 0 and <= SlotFile.MaxCount, OffsetBytes: >= 0 and <= SlotFile.MaxCount }
+            && end is { LastIndex: >= 0 and <= SlotFile.MaxCount, Epoch: <= MaxEpoch };
         if (!isSane)
         {
             slots.Dispose();

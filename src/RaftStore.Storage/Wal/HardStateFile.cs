@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Term and vote on disk. The file never grows, so a vote can be written even on a full disk. The two copies are written one after the other,
 /// so a torn write leaves the last acknowledged value in the other copy, and a rotten copy is repaired from the good one (<c>FORMAT.md</c> argues every
@@ -44,7 +45,7 @@ internal sealed class HardStateFile : IDisposable
         string path = DurableFiles.Combine(directory, Name);
         SlotFile slots = SlotFile.Open(files, path, Magic, cluster, payload);
         long term = BinaryPrimitives.ReadInt64LittleEndian(payload);
-        if (term is < 0 or > SlotFile.CountMax)
+        if (term is < 0 or > SlotFile.MaxCount)
         {
             slots.Dispose();
             throw new DataDirectoryException(path, 0, $"its checksum is correct, but it claims term {term}: another program wrote it");

@@ -1,6 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Repeatedly reads a log that another process writes. It changes nothing on the disk, so nobody may act on the result as a member. Each read
 /// checks everything that <see cref="WriteAheadLog.Read"/> does but keeps no batch, and skips the parts that an earlier read has checked and that have

@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Describes the log without its bytes: where it begins and ends, the term of each entry, and how many bytes of records follow any entry.
 /// Terms change rarely, so they are stored as runs; lengths are stored at regular marks.</summary>

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using RaftStore.Raft;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>What another thread needs to know to read the log. Immutable: the log's own thread replaces it by a newer one.</summary>
 /// <param name="Base">The entry before the first one kept.</param>

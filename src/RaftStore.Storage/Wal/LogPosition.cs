@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>A position in the log. Everything before it was written earlier. The end of the log only moves forward, because the log is never rewound.</summary>
 /// <param name="Segment">The segment's sequence number, from 1.</param>

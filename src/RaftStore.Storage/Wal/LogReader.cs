@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Consecutive batches of the log.</summary>
 /// <param name="Before">The entry before the first of them.</param>
@@ -15,7 +17,7 @@ public sealed class LogReader
 {
     /// <summary>How many positions are remembered to continue from, one per follower being read for. Any further ones would be for followers that no longer
     /// exist.</summary>
-    private const int PlacesMax = 16;
+    private const int MaxPlaces = 16;
 
     private readonly IFileSystem _files;
     private readonly string _directory;
@@ -48,11 +50,11 @@ public sealed class LogReader
     /// <summary>Reads the batches after the last entry whose index and term do not exceed <paramref name="notAfter"/>.</summary>
     /// <param name="notAfter">Index and term.</param>
     /// <param name="upTo">Stop at the batch that holds this entry, which is committed and durable here.</param>
-    /// <param name="bytesMax">Stop before the result exceeds this many bytes; a larger batch comes alone.</param>
+    /// <param name="maxBytes">Stop before the result exceeds this many bytes; a larger batch comes alone.</param>
     /// <returns>Null if the following entries are no longer kept.</returns>
     /// <exception cref="DataDirectoryException">The following entries are damaged on this disk.</exception>
     /// <exception cref="StorageIoException">The disk failed.</exception>
-    public LogPiece? Read(EntryId notAfter, long upTo, int bytesMax)
+    public LogPiece? Read(EntryId notAfter, long upTo, int maxBytes)
     {
         while (true)
         {
@@ -66,7 +68,7 @@ public sealed class LogReader
 
             try
             {
-                return new Search(this, map, last, upTo, bytesMax).Run();
+                return new Search(this, map, last, upTo, maxBytes).Run();
             }
             catch (StorageException) when (map != _map)
             {
@@ -78,7 +80,7 @@ public sealed class LogReader
     /// <summary>The position of the record after some entry, and the checksum it must be chained to.</summary>
     private readonly record struct Place(LogPosition Position, uint Chain, uint Epoch);
 
-    private sealed class Search(LogReader log, LogMap map, EntryId last, long upTo, int bytesMax)
+    private sealed class Search(LogReader log, LogMap map, EntryId last, long upTo, int maxBytes)
     {
         private readonly List<EntryBatch> _batches = [];
         private EntryId _before = last;
@@ -110,7 +112,7 @@ public sealed class LogReader
                 return null;
             }
 
-            if (log._places.Count == PlacesMax)
+            if (log._places.Count == MaxPlaces)
             {
                 log._places.Clear();
             }
@@ -150,7 +152,7 @@ public sealed class LogReader
         /// <returns>False if the batch belongs to the next piece.</returns>
         private bool TryTake(EntryBatch batch)
         {
-            if (_batches.Count > 0 && _bytes + batch.LengthBytes > bytesMax)
+            if (_batches.Count > 0 && _bytes + batch.LengthBytes > maxBytes)
             {
                 return false;
             }

@@ -1,11 +1,12 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Replays the records of a log in order, in memory: the result is the log.</summary>
 internal sealed class LogReplay
 {
-    private readonly long _termMax;
+    private readonly long _maxTerm;
 
     // Batches that may still be cut, or were not handed out.
     private readonly List<(EntryId Last, EntryBatch? Batch)> _entries = [];
@@ -13,11 +14,11 @@ internal sealed class LogReplay
 
     /// <summary>Starts with the entry before the first segment.</summary>
     /// <param name="before">That entry.</param>
-    /// <param name="termMax">The node's term. It was durable before any of its entries was written.</param>
+    /// <param name="maxTerm">The node's term. It was durable before any of its entries was written.</param>
     /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
-    internal LogReplay(EntryId before, long termMax, long markStepBytes)
+    internal LogReplay(EntryId before, long maxTerm, long markStepBytes)
     {
-        _termMax = termMax;
+        _maxTerm = maxTerm;
         Extent = new LogExtent(before, markStepBytes);
     }
 
@@ -39,9 +40,9 @@ internal sealed class LogReplay
             return $"batch {entries} does not follow entry {last}";
         }
 
-        if (entries.Term > _termMax)
+        if (entries.Term > _maxTerm)
         {
-            return $"batch {entries} has a later term than the node's own, {_termMax}. A term is durable before its entries, so the hard state went back";
+            return $"batch {entries} has a later term than the node's own, {_maxTerm}. A term is durable before its entries, so the hard state went back";
         }
 
         Extent.Append(entries, recordBytes);

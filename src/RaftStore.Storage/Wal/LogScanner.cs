@@ -1,6 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>The result of reading the segments at a start.</summary>
 internal sealed class ScannedLog
@@ -47,7 +48,7 @@ internal sealed class ScannedLog
     internal (long Sequence, TailEvidence Evidence) Spare { get; set; }
 
     /// <summary>The inputs of the scan: the durable end and the node's term.</summary>
-    internal required (DurableEnd Durable, long TermMax) ReadBy { get; set; }
+    internal required (DurableEnd Durable, long MaxTerm) ReadBy { get; set; }
 }
 
 /// <summary>The result of an earlier scan of the same log. The next scan uses it to read only what was added since.</summary>
@@ -68,11 +69,11 @@ internal sealed class LogScanner
     private readonly ClusterId _cluster;
     private readonly DurableEnd _durable;
     private readonly long _wantedAfter;
-    private readonly LogHandOut? _handOut;
+    private readonly ReplayBuffer? _handOut;
     private readonly List<long> _sequences;
     private bool _passedDurableEnd;
 
-    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, LogHandOut? handOut)
+    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, ReplayBuffer? handOut)
     {
         _files = files;
         _directory = directory;
@@ -86,20 +87,20 @@ internal sealed class LogScanner
 
     /// <summary>Reads everything.</summary>
     /// <param name="wantedAfter">Batches after this index are kept; earlier ones are only checked.</param>
-    /// <param name="termMax">The node's term.</param>
+    /// <param name="maxTerm">The node's term.</param>
     /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
     /// <param name="handOut">Hands out committed entries while reading; null to keep every wanted batch.</param>
     /// <exception cref="DataDirectoryException">Something durable is damaged or missing.</exception>
     internal static ScannedLog Scan(
-        IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, long termMax, long markStepBytes,
-        EarlierScan? earlier = null, LogHandOut? handOut = null)
+        IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
+        EarlierScan? earlier = null, ReplayBuffer? handOut = null)
     {
         LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, handOut);
         List<(long Sequence, SegmentHeader Header, uint Crc)> begun = scanner.FindSegmentsInUse();
         ScannedLog log;
         int scanned = 0;
-        earlier = earlier is { } known && scanner.CanGoOn(known, begun, termMax) ? known : null;
+        earlier = earlier is { } known && scanner.CanGoOn(known, begun, maxTerm) ? known : null;
         if (earlier is { } same)
         {
             log = same.Log;
@@ -111,9 +112,9 @@ internal sealed class LogScanner
         {
             log = new ScannedLog
             {
-                Replay = new LogReplay(begun.Count > 0 ? begun[0].Header.Before : EntryId.Zero, termMax, markStepBytes),
+                Replay = new LogReplay(begun.Count > 0 ? begun[0].Header.Before : EntryId.Zero, maxTerm, markStepBytes),
                 End = DurableEndFile.Beginning.Position,
-                ReadBy = (durable, termMax),
+                ReadBy = (durable, maxTerm),
             };
         }
 
@@ -220,12 +221,12 @@ internal sealed class LogScanner
 
     /// <summary>Whether a full scan would first reach the same result as the earlier one. That is so if the same segments have the same contents, term
     /// and epoch are the same, and the durable end has not moved back.</summary>
-    private bool CanGoOn(EarlierScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> begun, long termMax)
+    private bool CanGoOn(EarlierScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> begun, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
         (DurableEnd durable, long term) = earlier.Log.ReadBy;
         bool isBefore = durable.Epoch == _durable.Epoch && (durable == _durable || _durable.Position >= earlier.Log.End);
-        if (segments.Count == 0 || segments.Count > begun.Count || term != termMax || !isBefore)
+        if (segments.Count == 0 || segments.Count > begun.Count || term != maxTerm || !isBefore)
         {
             return false;
         }

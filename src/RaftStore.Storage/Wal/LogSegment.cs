@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>A segment that was started and not yet purged.</summary>
 internal sealed class LogSegment(long sequence, long fileBytes, long lastIndex)

@@ -1,6 +1,8 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>The log writer's report to the pump.</summary>
 /// <param name="Token">The newest durable request; all earlier ones are durable too.</param>
@@ -16,14 +18,14 @@ public sealed class LogWriter
 {
     /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB wait for its disk, and a follower receives no more than its leader's window
     /// beyond what it has acknowledged. This limit is far above both, so only a bug can reach it.</summary>
-    private const long QueuedBytesMax = 1L << 30;
+    private const long MaxQueuedBytes = 1L << 30;
 
     /// <summary>How long to wait after a full disk before trying to create a spare segment again, in microseconds. Somebody has to free space first, and each
     /// attempt fills the disk completely again.</summary>
     private const long SpareRetryMicroseconds = 1_000_000;
 
     /// <summary>How much one sync covers. Thanks to this limit, a slow disk reports progress often enough that the node does not think it hangs.</summary>
-    private const long SyncBytesMax = 4 << 20;
+    private const long MaxSyncBytes = 4 << 20;
 
     private readonly WriteAheadLog _log;
     private readonly Func<long> _microseconds;
@@ -132,7 +134,7 @@ public sealed class LogWriter
         lock (_gate)
         {
             _queuedBytes += bytes;
-            Invariant.Check(_queuedBytes <= QueuedBytesMax, $"{_queuedBytes} bytes wait for the log writer, but the limit is {QueuedBytesMax}");
+            Invariant.Check(_queuedBytes <= MaxQueuedBytes, $"{_queuedBytes} bytes wait for the log writer, but the limit is {MaxQueuedBytes}");
             _queue.Add(request);
             _newestToken = request.Token;
             WakeLocked();
@@ -263,7 +265,7 @@ public sealed class LogWriter
 
     private void TakeLocked()
     {
-        if (_queuedBytes <= SyncBytesMax)
+        if (_queuedBytes <= MaxSyncBytes)
         {
             (_queue, _taken) = (_taken, _queue);
             _queuedBytes = 0;
@@ -271,7 +273,7 @@ public sealed class LogWriter
         }
 
         long bytes = 0;
-        while (bytes == 0 || (_taken.Count < _queue.Count && bytes + BytesOf(_queue[_taken.Count]) <= SyncBytesMax))
+        while (bytes == 0 || (_taken.Count < _queue.Count && bytes + BytesOf(_queue[_taken.Count]) <= MaxSyncBytes))
         {
             bytes += BytesOf(_queue[_taken.Count]);
             _taken.Add(_queue[_taken.Count]);

@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>An intact record.</summary>
 /// <param name="Header">Its header.</param>
@@ -22,11 +23,11 @@ internal static class RecordReader
     /// <param name="reader">The segment.</param>
     /// <param name="place">The position that the chain of records has reached.</param>
     /// <param name="chain">The checksum that the record must be chained to.</param>
-    /// <param name="epochMin">The epoch of the previous record.</param>
-    /// <param name="epochMax">The epoch of the last process that wrote to the log.</param>
+    /// <param name="minEpoch">The epoch of the previous record.</param>
+    /// <param name="maxEpoch">The epoch of the last process that wrote to the log.</param>
     /// <param name="wantedAfter">Batches that end at or before this index are checked like all others, but not kept.</param>
     /// <param name="record">Set only if an intact record was found.</param>
-    internal static FoundAtPlace Read(SegmentReader reader, LogPosition place, uint chain, uint epochMin, uint epochMax, long wantedAfter,
+    internal static FoundAtPlace Read(SegmentReader reader, LogPosition place, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
         out ScannedRecord record)
     {
         record = default;
@@ -38,19 +39,19 @@ internal static class RecordReader
 
         if (!RecordHeader.TryDecode(source, out RecordHeader header, out uint crc))
         {
-            bool isLastProcess = RecordHeader.ClaimsPlace(source, place) && RecordHeader.ClaimedEpoch(source) == epochMax;
+            bool isLastProcess = RecordHeader.ClaimsPlace(source, place) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
             return isLastProcess ? FoundAtPlace.DamagedHeader : FoundAtPlace.Stale;
         }
 
-        if (header.Place != place || header.Chain != chain || header.Epoch < epochMin)
+        if (header.Place != place || header.Chain != chain || header.Epoch < minEpoch)
         {
             return FoundAtPlace.Stale;
         }
 
-        bool isSane = header.Group == GroupId.First && header.Epoch <= epochMax && header.CommitIndex >= 0 && header.ProvenDurable <= place
+        bool isSane = header.Group == GroupId.First && header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= place
             && header.Kind switch
             {
-                RecordKind.Batch => header.BodyBytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.LengthBytesMax,
+                RecordKind.Batch => header.BodyBytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes,
                 RecordKind.Truncate or RecordKind.Reset => header.BodyBytes == RecordHeader.EntryIdBytes,
                 _ => false,
             };

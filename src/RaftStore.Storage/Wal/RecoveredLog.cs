@@ -1,10 +1,11 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>What startup recovered from the log.</summary>
 /// <param name="HardState">Term and vote.</param>
-/// <param name="Base">The entry before <paramref name="Batches"/>: the last one given to a <see cref="LogIntake"/>, that of the snapshot, or (0, 0).</param>
+/// <param name="Base">The entry before <paramref name="Batches"/>: the last one given to a <see cref="ReplaySink"/>, that of the snapshot, or (0, 0).</param>
 /// <param name="Batches">Every durable batch after <paramref name="Base"/>, contiguous.</param>
 /// <param name="CommitIndex">The highest commit index recorded in the log, limited to the last entry.</param>
 /// <param name="TornBytes">Bytes of a record that a crash cut short. They were dropped, and had never been acknowledged.</param>

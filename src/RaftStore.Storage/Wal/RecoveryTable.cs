@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>What startup finds where the next record should be.</summary>
 internal enum FoundAtPlace

@@ -1,6 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Files that are ready to become segments. Each is filled with zeros or recycled, so writing to it needs no new space and no change of the
 /// file's metadata. Each already has its final name, so switching to it needs no sync of the directory.</summary>
@@ -156,7 +157,7 @@ internal sealed class SegmentPool
     private void Keep(long sequence, long fileBytes)
     {
         string path = WalDirectory.SegmentPath(_directory, sequence);
-        if (fileBytes != _options.SegmentBytes || _spareCount > _options.RecycledSegmentsMax)
+        if (fileBytes != _options.SegmentBytes || _spareCount > _options.MaxRecycledSegments)
         {
             _files.Delete(path);
             return;

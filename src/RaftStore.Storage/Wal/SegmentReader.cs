@@ -1,6 +1,7 @@
 using System.Buffers;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Reads a segment from start to end through a window when the node starts. It changes nothing.</summary>
 internal sealed class SegmentReader : IDisposable

@@ -1,6 +1,7 @@
 using System.Numerics;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Gathers records for a segment and writes them in as few calls as possible: from one buffer that grows as needed, and bodies too large for
 /// it directly from their own memory.</summary>
@@ -8,18 +9,18 @@ internal sealed class SegmentWriter
 {
     /// <summary>Maximum buffer size. Up to here one write costs the same as several small ones; it fits four sealed batches of the usual largest
     /// size.</summary>
-    private const int BufferBytesMax = 1 << 20;
+    private const int MaxBufferBytes = 1 << 20;
 
-    private const int BufferBytesMin = 4 << 10;
+    private const int MinBufferBytes = 4 << 10;
 
-    private readonly int _bufferBytesMax;
+    private readonly int _maxBufferBytes;
     private byte[] _buffer = [];
     private IFile? _file;
     private long _bufferStart;
     private int _count;
 
     /// <param name="segmentBytes">The size of a segment; more than that is never gathered.</param>
-    internal SegmentWriter(long segmentBytes) => _bufferBytesMax = (int)Math.Min(BufferBytesMax, segmentBytes);
+    internal SegmentWriter(long segmentBytes) => _maxBufferBytes = (int)Math.Min(MaxBufferBytes, segmentBytes);
 
     /// <summary>The file offset of the next record.</summary>
     internal long EndBytes { get; private set; }
@@ -43,14 +44,14 @@ internal sealed class SegmentWriter
     /// <summary>Reserves space for a header, which must be filled in before the next call.</summary>
     internal Span<byte> Reserve(int count)
     {
-        if (_count + count > _bufferBytesMax)
+        if (_count + count > _maxBufferBytes)
         {
             Flush();
         }
 
         if (_count + count > _buffer.Length)
         {
-            Array.Resize(ref _buffer, Math.Min(_bufferBytesMax, Math.Max(BufferBytesMin, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count)))));
+            Array.Resize(ref _buffer, Math.Min(_maxBufferBytes, Math.Max(MinBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count)))));
         }
 
         Span<byte> room = _buffer.AsSpan(_count, count);
@@ -63,12 +64,12 @@ internal sealed class SegmentWriter
     /// <summary>Appends a body, and zeros to align the next record.</summary>
     internal void AppendBody(ReadOnlySpan<byte> body)
     {
-        if (body.Length > _bufferBytesMax - _count)
+        if (body.Length > _maxBufferBytes - _count)
         {
             Flush();
         }
 
-        if (body.Length > _bufferBytesMax)
+        if (body.Length > _maxBufferBytes)
         {
             _file!.Write(_bufferStart, body);
             _bufferStart += body.Length;

@@ -1,7 +1,9 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>A small preallocated file with two checksummed copies of a value, each in its own block: whatever happens to one, the other survives. Its
 /// owner decides when to write and sync them.</summary>
@@ -28,7 +30,7 @@ internal sealed class SlotFile : IDisposable
     internal const int SlotStrideBytes = 4096;
 
     /// <summary>Maximum sequence: more than any count can reach in a century, and far from an overflow.</summary>
-    internal const long CountMax = 1L << 62;
+    internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;
     private const int PayloadStart = 32;
@@ -163,7 +165,7 @@ internal sealed class SlotFile : IDisposable
         }
 
         long sequence = BinaryPrimitives.ReadInt64LittleEndian(slot[24..]);
-        return sequence is > 0 and <= CountMax
+        return sequence is > 0 and <= MaxCount
             ? sequence
             : throw new DataDirectoryException(Path, offsetBytes,
                 $"its checksum is correct, but it claims {sequence} writes, more than any disk can take. {WalDirectory.Advice}");

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>What is found after the point where the chain of records stops.</summary>
 /// <param name="ProvenDurable">The furthest durable end that an intact record of this segment claims.</param>

@@ -1,4 +1,6 @@
-namespace RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Rewrites the last segment of a log, and makes it durable, if it contains bytes that were never recorded as durable.</summary>
 /// <remarks>Syncing the bytes that were read would prove nothing. After a failed sync, Linux still shows the written bytes but marks their pages clean.
@@ -54,7 +56,7 @@ internal static class TailRewriter
         bool isWhole = SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out _, out uint chain, out _);
         while (isWhole && place < end)
         {
-            isWhole = RecordReader.Read(reader, place, chain, epochMin: 0, epochMax: uint.MaxValue, wantedAfter: long.MaxValue,
+            isWhole = RecordReader.Read(reader, place, chain, minEpoch: 0, maxEpoch: uint.MaxValue, wantedAfter: long.MaxValue,
                 out ScannedRecord record) == FoundAtPlace.Record;
             chain = record.Crc;
             place = place with { OffsetBytes = place.OffsetBytes + record.LengthBytes };

@@ -1,7 +1,8 @@
 using System.Globalization;
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>The files in the log's directory: <c>hardstate</c>, <c>durable</c>, and segments named with sixteen hexadecimal digits. They are created in
 /// an order that distinguishes a log that was never started from one that lost a file.</summary>

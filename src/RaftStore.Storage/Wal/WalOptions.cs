@@ -1,4 +1,4 @@
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>Sizes of a write-ahead log.</summary>
 public sealed class WalOptions
@@ -8,13 +8,13 @@ public sealed class WalOptions
     public int SegmentBytes { get; init; } = 64 << 20;
 
     /// <summary>Maximum number of used segments kept for reuse, besides the one spare that is always ready.</summary>
-    public int RecycledSegmentsMax { get; init; } = 2;
+    public int MaxRecycledSegments { get; init; } = 2;
 
     /// <summary>Maximum bytes of the log kept for followers that are behind, even though a snapshot covers them. It is also at most a quarter of the
     /// disk that would otherwise be free. A follower that needs more gets the snapshot. A full disk takes all of it back.</summary>
-    public long KeptBytesMax { get; init; } = 1L << 30;
+    public long MaxKeptBytes { get; init; } = 1L << 30;
 
     /// <summary>How much of that is kept if this many bytes of the disk are free or used by the log: a quarter. The rest is for the next snapshot, and
     /// for entries until it exists.</summary>
-    internal long KeptBytes(long roomBytes) => Math.Min(KeptBytesMax, roomBytes / 4);
+    internal long KeptBytes(long roomBytes) => Math.Min(MaxKeptBytes, roomBytes / 4);
 }

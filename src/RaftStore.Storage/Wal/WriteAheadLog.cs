@@ -1,7 +1,9 @@
 using System.Runtime.ExceptionServices;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage;
+namespace RaftStore.Storage.Wal;
 
 /// <summary>The log on disk. Not thread-safe; in production it belongs to the thread that currently writes the log.</summary>
 /// <remarks>It is append-only, down to the bytes. A truncation is a record of its own, so nothing durable is ever overwritten, and a durable position
@@ -48,7 +50,7 @@ public sealed class WriteAheadLog : IDisposable
     /// <param name="intake">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
     /// <exception cref="DataDirectoryException">It is damaged, from another cluster or too new, or there is a gap between it and the snapshot.</exception>
     public static WriteAheadLog Open(
-        IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, LogIntake? intake = null)
+        IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, ReplaySink? intake = null)
     {
         Invariant.Check(options.SegmentBytes >= 64 << 10 && System.Numerics.BitOperations.IsPow2(options.SegmentBytes),
             $"a segment cannot have {options.SegmentBytes} bytes");
@@ -81,7 +83,7 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>Reads what <see cref="Open"/> would recover, and changes nothing on the disk. Nobody may act on the result as a member.</summary>
     /// <exception cref="DataDirectoryException">As for <see cref="Open"/>, and if no log was started.</exception>
-    public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, LogIntake? intake = null)
+    public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? intake = null)
     {
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
         using DurableEndFile durable = DurableEndFile.Open(files, directory, cluster);
@@ -179,7 +181,7 @@ public sealed class WriteAheadLog : IDisposable
     internal void Write(Checkpoint checkpoint) => _checkpoint!.Write(checkpoint);
 
     /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. Segments with no other entries are recycled, except for
-    /// those that followers need after <paramref name="neededAfter"/>, within <see cref="WalOptions.KeptBytesMax"/>. Everything appended must have been
+    /// those that followers need after <paramref name="neededAfter"/>, within <see cref="WalOptions.MaxKeptBytes"/>. Everything appended must have been
     /// synced.</summary>
     public void Purge(long index, long neededAfter = long.MaxValue)
     {
@@ -270,8 +272,8 @@ public sealed class WriteAheadLog : IDisposable
             : throw new DataDirectoryException(WalDirectory.SegmentPath(directory, scanned.GapSequence), 0, $"{error}. {WalDirectory.Advice}");
     }
 
-    private static LogHandOut? HandOut(EntryId snapshot, LogIntake? intake, WalOptions options)
-        => intake is null ? null : new LogHandOut(snapshot, intake, pieceBytes: options.SegmentBytes >> 6);
+    private static ReplayBuffer? HandOut(EntryId snapshot, ReplaySink? intake, WalOptions options)
+        => intake is null ? null : new ReplayBuffer(snapshot, intake, pieceBytes: options.SegmentBytes >> 6);
 
     private static long LengthStepBytes(WalOptions options) => options.SegmentBytes >> 10;
 

@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Pages;
 internal sealed class BrokenTime
 {
     private const double CutWidth = 46;
-    private const double StretchWidthMin = 150;
+    private const double MinStretchWidth = 150;
 
     private readonly List<(long From, long To, double X, double Width)> _stretches = [];
 
@@ -14,12 +14,12 @@ internal sealed class BrokenTime
     public BrokenTime(IEnumerable<(long From, long To)> spans, double left, double width)
     {
         List<(long From, long To)> merged = Merge([.. spans.OrderBy(span => span.From)]);
-        double spare = Math.Max(0, width - (merged.Count * StretchWidthMin) - ((merged.Count - 1) * CutWidth));
+        double spare = Math.Max(0, width - (merged.Count * MinStretchWidth) - ((merged.Count - 1) * CutWidth));
         double total = merged.Sum(span => (double)(span.To - span.From));
         double x = left;
         foreach ((long from, long to) in merged)
         {
-            double own = StretchWidthMin + (total > 0 ? spare * (to - from) / total : spare / merged.Count);
+            double own = MinStretchWidth + (total > 0 ? spare * (to - from) / total : spare / merged.Count);
             _stretches.Add((from, to, x, own));
             x += own + CutWidth;
         }

@@ -7,10 +7,10 @@ namespace RaftStore.Verification.Pages;
 internal sealed class HistoryDrawing
 {
     /// <summary>Maximum number of other operations: enough to show what was happening, few enough to stay readable.</summary>
-    private const int OthersMax = 160;
+    private const int MaxOthers = 160;
 
     /// <summary>The drawing cuts longer pieces; the sentences cover all of it.</summary>
-    private const int PieceMax = 240;
+    private const int MaxPiece = 240;
 
     private const double Left = 92;
     private const double Width = 1000;
@@ -29,7 +29,7 @@ internal sealed class HistoryDrawing
     {
         _unitsPerSecond = unitsPerSecond;
         _key = violation.Key;
-        Operation[] piece = [.. violation.Piece.Take(PieceMax)];
+        Operation[] piece = [.. violation.Piece.Take(MaxPiece)];
         long lastEnd = piece.Max(operation => operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : operation.AnsweredAt);
         long End(Operation operation) => operation.Outcome == OperationOutcome.Unknown ? Math.Max(lastEnd, operation.InvokedAt) : operation.AnsweredAt;
         _time = new BrokenTime(
@@ -40,7 +40,7 @@ internal sealed class HistoryDrawing
             .Where(operation => operation.Covers(violation.Key) && !pieceSet.Contains(operation) && operation.Outcome != OperationOutcome.NotApplied
                 && _time.Shows(operation.InvokedAt, operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation)))
             .OrderBy(operation => piece.Min(one => Math.Abs(one.InvokedAt - operation.InvokedAt)))
-            .Take(OthersMax);
+            .Take(MaxOthers);
         foreach (Operation operation in piece)
         {
             _bars.Add(new Bar(operation, _bars.Count + 1, _time.X(operation.InvokedAt), _time.X(End(operation))));

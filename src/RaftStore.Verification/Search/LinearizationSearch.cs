@@ -57,7 +57,7 @@ internal sealed class LinearizationSearch
         _limits = limits;
         _operations = problem.Operations;
         _order = new EventOrder(_operations);
-        _cache = new SearchCache(limits.MemoryBytesMax);
+        _cache = new SearchCache(limits.MaxMemoryBytes);
         _placedBits = new ulong[(_operations.Length + 63) / 64];
         _observersLeft = new int[problem.Values + 1];
         foreach (Placed operation in _operations)
@@ -92,7 +92,7 @@ internal sealed class LinearizationSearch
         int resumeChain = 0;
         while (_frames.Count < _operations.Length)
         {
-            if (_cache.IsFull || ++Steps > _limits.StepsMax || ((Steps & 0xFFF) == 0 && _limits.IsOver()))
+            if (_cache.IsFull || ++Steps > _limits.MaxSteps || ((Steps & 0xFFF) == 0 && _limits.IsOver()))
             {
                 return SearchEnd.GaveUp;
             }
@@ -193,7 +193,7 @@ internal sealed class LinearizationSearch
             Need.NotRevision => state.Value != placed.NeedValue,
             // No known write has this revision, so it may belong to a write whose revision is unknown.
             Need.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
-                && (state.IsBound ? placed.Event.SeenRevision == state.RevisionMin : placed.Event.SeenRevision >= state.RevisionMin),
+                && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Need, null),
         };
     }
@@ -209,14 +209,14 @@ internal sealed class LinearizationSearch
         ref readonly Placed placed = ref _operations[operation];
         if (placed.Need == Need.Revision)
         {
-            state = state with { RevisionMin = placed.Event.SeenRevision, IsBound = true };
+            state = state with { MinRevision = placed.Event.SeenRevision, IsBound = true };
         }
 
         long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
         if (placed.Effect == Effect.None)
         {
             after = state with { AnsweredAt = Math.Max(state.AnsweredAt, placed.Revision) };
-            return placed.Revision < 0 || (placed.Revision >= state.RevisionMin && placed.Revision < nextRevision);
+            return placed.Revision < 0 || (placed.Revision >= state.MinRevision && placed.Revision < nextRevision);
         }
 
         if (placed.Effect == Effect.Delete && state.Value == SearchState.Absent && placed.Revision < 0)
@@ -225,7 +225,7 @@ internal sealed class LinearizationSearch
         }
 
         if (!MayEnd(state, seenByItself: placed.Need == Need.Value)
-            || (placed.Revision >= 0 && (placed.Revision <= state.RevisionMin || _problem.Known[_knownNext] != operation)))
+            || (placed.Revision >= 0 && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation)))
         {
             return false;
         }
@@ -238,9 +238,9 @@ internal sealed class LinearizationSearch
 
     private static bool TryWrite(in SearchState state, int value, long revision, long floor, long nextRevision, out SearchState after)
     {
-        long least = revision >= 0 ? revision : Math.Max(Math.Max(state.RevisionMin, state.AnsweredAt), floor) + 1;
-        after = state with { Value = value, RevisionMin = least, IsBound = false };
-        return after.RevisionMin < nextRevision;
+        long least = revision >= 0 ? revision : Math.Max(Math.Max(state.MinRevision, state.AnsweredAt), floor) + 1;
+        after = state with { Value = value, MinRevision = least, IsBound = false };
+        return after.MinRevision < nextRevision;
     }
 
     private bool TryChain(Optional[] chain, ref SearchState state, ref OptionalUse use)
@@ -350,7 +350,7 @@ internal sealed class LinearizationSearch
     private void NoteDeadEnd()
     {
         // This is only for pieces short enough to read; in a long history it would cost more than the search.
-        if (_operations.Length > DeadEnd.OperationsMax || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
+        if (_operations.Length > DeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
         {
             return;
         }
@@ -361,7 +361,7 @@ internal sealed class LinearizationSearch
             next.Add(_operations[i].Event);
         }
 
-        IReadOnlyList<KeyEvent> placed = _operations.Length <= DeadEnd.OrderMax
+        IReadOnlyList<KeyEvent> placed = _operations.Length <= DeadEnd.MaxOrder
             ? [.. _frames.Reverse().Select(frame => _operations[frame.Operation].Event)] : [];
         int value = _state.Value;
         KeyEvent[] awaited = [.. Enumerable.Range(0, _operations.Length)
@@ -384,14 +384,14 @@ internal sealed class LinearizationSearch
 internal sealed record DeadEnd(int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
 {
     /// <summary>Longer orders are not described.</summary>
-    public const int OrderMax = 64;
+    public const int MaxOrder = 64;
 
     /// <summary>No dead end is recorded for more operations than this.</summary>
-    public const int OperationsMax = 1000;
+    public const int MaxOperations = 1000;
 }
 
 /// <summary>Limits for one search.</summary>
-/// <param name="StepsMax">Maximum steps.</param>
-/// <param name="MemoryBytesMax">Maximum bytes of remembered positions.</param>
+/// <param name="MaxSteps">Maximum steps.</param>
+/// <param name="MaxMemoryBytes">Maximum bytes of remembered positions.</param>
 /// <param name="IsOver">Returns whether the time is up.</param>
-internal sealed record SearchLimits(long StepsMax, long MemoryBytesMax, Func<bool> IsOver);
+internal sealed record SearchLimits(long MaxSteps, long MaxMemoryBytes, Func<bool> IsOver);

@@ -6,7 +6,7 @@ namespace RaftStore.Verification.Search;
 /// is not entered again.</summary>
 /// <remarks>Positions are stored and compared bit by bit. Operations are placed roughly in the order they were sent, so nearly all bits before the first
 /// unplaced operation are set, and only the words from there on are stored.</remarks>
-internal sealed class SearchCache(long bytesMax)
+internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;
     private const int BlockWords = 1 << 16;
@@ -35,7 +35,7 @@ internal sealed class SearchCache(long bytesMax)
         int length = Math.Max(0, (last >> 6) - from + 1);
         _header[0] = ((ulong)(uint)first << 32) | (uint)length;
         _header[1] = unchecked(((ulong)state.Value << 1) | (state.IsBound ? 1UL : 0));
-        _header[2] = unchecked((ulong)state.RevisionMin);
+        _header[2] = unchecked((ulong)state.MinRevision);
         _header[3] = ((ulong)(uint)use.Deletes << 32) | (uint)use.Puts;
         _header[4] = ((ulong)(uint)use.PutsIfAbsent << 32) | (uint)use.PutsIfExists;
         _header[5] = unchecked((ulong)state.AnsweredAt);
@@ -47,7 +47,7 @@ internal sealed class SearchCache(long bytesMax)
             return false;
         }
 
-        if (HeaderWords + length > BlockWords || (_blockWords * sizeof(ulong)) + (_slots.Length * 16L) > bytesMax)
+        if (HeaderWords + length > BlockWords || (_blockWords * sizeof(ulong)) + (_slots.Length * 16L) > maxBytes)
         {
             IsFull = true;
             return true;

@@ -10,7 +10,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
     private const int PreloadClients = 64;
 
     /// <summary>The preload stops after this many failures.</summary>
-    private const int PreloadErrorsMax = 1000;
+    private const int MaxPreloadErrors = 1000;
 
     private static readonly TimeSpan ProgressPeriod = TimeSpan.FromSeconds(1);
 
@@ -20,12 +20,12 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
     public BenchStats Preload()
     {
         var window = BenchWindow.Unbounded();
-        using var crew = new BenchCrew(options with { Workload = BenchWorkload.Put }, (int)Math.Min(PreloadClients, options.Keys), _dialer);
+        using var crew = new BenchWorkers(options with { Workload = BenchWorkload.Put }, (int)Math.Min(PreloadClients, options.Keys), _dialer);
         crew.Start(window, new SharedCounter(0, options.Keys));
         while (!crew.Wait(ProgressPeriod))
         {
             progress.WriteLine(string.Create(CultureInfo.InvariantCulture, $"preload: {crew.Finished} of {options.Keys} keys"));
-            if (crew.Failed > PreloadErrorsMax || cancellationToken.IsCancellationRequested)
+            if (crew.Failed > MaxPreloadErrors || cancellationToken.IsCancellationRequested)
             {
                 window.Cancel();
             }
@@ -43,7 +43,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
     public BenchResult Run(int clients)
     {
         SharedCounter? sequence = options.Workload == BenchWorkload.Put && options.Keys == 0 ? SharedCounter.Fresh() : null;
-        using var crew = new BenchCrew(options, clients, _dialer);
+        using var crew = new BenchWorkers(options, clients, _dialer);
         BenchWindow window = BenchWindow.Begin(options.Warmup, options.Duration);
         crew.Start(window, sequence);
         try
@@ -74,7 +74,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
     private TimeSpan?[] ServerCpu() => [.. options.Pids.Select(ProcessCpu.Used)];
 
     /// <summary>Waits until a point in time, and prints the rate every second.</summary>
-    private void WatchUntil(long timestamp, BenchCrew crew, int clients, string phase)
+    private void WatchUntil(long timestamp, BenchWorkers crew, int clients, string phase)
     {
         (long finished, long at) = (crew.Finished, Stopwatch.GetTimestamp());
         while (true)

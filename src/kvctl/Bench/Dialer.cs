@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Bench;
 internal sealed class Dialer(IReadOnlyList<Uri> endpoints, SslClientAuthenticationOptions? tls = null)
 {
     /// <summary>Longer than a busy node takes to accept, and shorter than the system's two minutes for an address that drops packets.</summary>
-    private static readonly TimeSpan ConnectTimeMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxConnectTime = TimeSpan.FromSeconds(2);
 
     /// <summary>The endpoint of a client. Its requests name that host.</summary>
     public Uri EndpointOf(int client) => endpoints[client % endpoints.Count];
@@ -57,7 +57,7 @@ internal sealed class Dialer(IReadOnlyList<Uri> endpoints, SslClientAuthenticati
         try
         {
             // An asynchronous connect could be cancelled, but the socket would stay non-blocking.
-            using var limit = new Timer(_ => socket.Dispose(), null, ConnectTimeMax, Timeout.InfiniteTimeSpan);
+            using var limit = new Timer(_ => socket.Dispose(), null, MaxConnectTime, Timeout.InfiniteTimeSpan);
             socket.Connect(endpoint.IdnHost, endpoint.Port);
             return socket;
         }

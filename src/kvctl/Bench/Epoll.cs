@@ -18,7 +18,7 @@ internal sealed unsafe partial class Epoll : IDisposable
     /// <summary>What they return if the connection is broken.</summary>
     public const int Broken = -2;
 
-    private const int EventsMax = 256;
+    private const int MaxEvents = 256;
     private const int ControlAdd = 1;
     private const int ControlDelete = 2;
     private const int ControlModify = 3;
@@ -32,7 +32,7 @@ internal sealed unsafe partial class Epoll : IDisposable
     private static readonly int DataOffset = EventBytes - sizeof(ulong);
 
     private readonly int _descriptor;
-    private readonly byte* _events = (byte*)NativeMemory.Alloc(EventsMax * 16);
+    private readonly byte* _events = (byte*)NativeMemory.Alloc(MaxEvents * 16);
 
     public Epoll()
     {
@@ -61,7 +61,7 @@ internal sealed unsafe partial class Epoll : IDisposable
     /// <summary>Waits until connections are ready and returns their number; 0 after the timeout.</summary>
     public int Wait(int timeoutMs)
     {
-        int count = EpollWait(_descriptor, _events, EventsMax, timeoutMs);
+        int count = EpollWait(_descriptor, _events, MaxEvents, timeoutMs);
         return count >= 0 ? count
             : Marshal.GetLastPInvokeError() == Interrupted ? 0
             : throw new Win32Exception(Marshal.GetLastPInvokeError());
@@ -108,7 +108,7 @@ internal sealed unsafe partial class Epoll : IDisposable
     private static partial int EpollControl(int descriptor, int operation, int socket, byte* change);
 
     [LibraryImport("libc", EntryPoint = "epoll_wait", SetLastError = true)]
-    private static partial int EpollWait(int descriptor, byte* events, int eventsMax, int timeoutMs);
+    private static partial int EpollWait(int descriptor, byte* events, int maxEvents, int timeoutMs);
 
     [LibraryImport("libc", EntryPoint = "send", SetLastError = true)]
     private static partial nint SendNative(int socket, byte* bytes, nint length, int flags);

@@ -10,7 +10,7 @@ internal sealed class EtcdConnection(IReadOnlyList<BenchClient> clients, Dialer 
 {
     private const int ClientsPerConnection = 20;
 
-    private const int ConnectionsMax = 12;
+    private const int MaxConnections = 12;
 
     private const int PollPeriodMs = 20;
 
@@ -25,7 +25,7 @@ internal sealed class EtcdConnection(IReadOnlyList<BenchClient> clients, Dialer 
     public static int CountFor(int clients, int endpoints)
     {
         int toEach = 1 + ((clients - 1) / (ClientsPerConnection * endpoints));
-        return Math.Min(clients, Math.Min(toEach * endpoints, ConnectionsMax));
+        return Math.Min(clients, Math.Min(toEach * endpoints, MaxConnections));
     }
 
     /// <summary>Runs until every client is done, or until the time for the last answers is over.</summary>

@@ -13,9 +13,9 @@ internal sealed class LatencyHistogram
     private const int SubBuckets = 1 << SubBucketBits;
 
     /// <summary>2^42 ns are 73 minutes, longer than any request may take. Larger values count as this one.</summary>
-    private const int ValueBitsMax = 42;
+    private const int MaxValueBits = 42;
 
-    private readonly long[] _counts = new long[(ValueBitsMax - SubBucketBits + 1) * SubBuckets];
+    private readonly long[] _counts = new long[(MaxValueBits - SubBucketBits + 1) * SubBuckets];
 
     /// <summary>The number of values.</summary>
     public long Count { get; private set; }
@@ -26,7 +26,7 @@ internal sealed class LatencyHistogram
     /// <summary>Records a value in nanoseconds.</summary>
     public void Record(long nanoseconds)
     {
-        long value = Math.Clamp(nanoseconds, 0, (1L << ValueBitsMax) - 1);
+        long value = Math.Clamp(nanoseconds, 0, (1L << MaxValueBits) - 1);
         _counts[IndexOf(value)]++;
         Count++;
         Max = Math.Max(Max, value);

@@ -23,13 +23,13 @@ internal enum ParseProgress
 internal sealed class ResponseParser
 {
     /// <summary>Enough for the head of any answer from a node or from Kestrel.</summary>
-    private const int HeadBytesMax = 16 * 1024;
+    private const int MaxHeadBytes = 16 * 1024;
 
     /// <summary>Enough for the body of an error.</summary>
-    private const int CaptureBytesMax = 1024;
+    private const int MaxCaptureBytes = 1024;
 
-    private readonly byte[] _head = new byte[HeadBytesMax];
-    private readonly byte[] _capture = new byte[CaptureBytesMax];
+    private readonly byte[] _head = new byte[MaxHeadBytes];
+    private readonly byte[] _capture = new byte[MaxCaptureBytes];
     private readonly byte[] _chunkLine = new byte[64];
     private State _state;
     private int _headLength;
@@ -105,14 +105,14 @@ internal sealed class ResponseParser
         }
 
         // The end of the head may be split between two reads, so search from three bytes before the new ones.
-        int room = Math.Min(bytes.Length, HeadBytesMax - _headLength);
+        int room = Math.Min(bytes.Length, MaxHeadBytes - _headLength);
         bytes[..room].CopyTo(_head.AsSpan(_headLength));
         int from = Math.Max(0, _headLength - 3);
         int found = _head.AsSpan(from, _headLength + room - from).IndexOf("\r\n\r\n"u8);
         if (found < 0)
         {
             _headLength += room;
-            return _headLength == HeadBytesMax ? -1 : room;
+            return _headLength == MaxHeadBytes ? -1 : room;
         }
 
         int length = from + found + 4;
@@ -193,9 +193,9 @@ internal sealed class ResponseParser
     private int TakeBody(ReadOnlySpan<byte> bytes, State next)
     {
         int taken = (int)Math.Min(bytes.Length, _bodyLeft);
-        if (_captured < CaptureBytesMax && Status is < 200 or >= 300)
+        if (_captured < MaxCaptureBytes && Status is < 200 or >= 300)
         {
-            int copied = Math.Min(taken, CaptureBytesMax - _captured);
+            int copied = Math.Min(taken, MaxCaptureBytes - _captured);
             bytes[..copied].CopyTo(_capture.AsSpan(_captured));
             _captured += copied;
         }

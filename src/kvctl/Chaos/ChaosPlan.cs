@@ -6,10 +6,10 @@ namespace RaftStore.Kvctl.Chaos;
 internal sealed class ChaosPlan
 {
     /// <summary>The longest delay of a message that a node accepts (docs/http-api.md).</summary>
-    public static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(60);
+    public static readonly TimeSpan MaxDelay = TimeSpan.FromSeconds(60);
 
     /// <summary>The longest delay of a log write that a node accepts (docs/http-api.md).</summary>
-    public static readonly TimeSpan LogStallMax = TimeSpan.FromMinutes(10);
+    public static readonly TimeSpan MaxLogStall = TimeSpan.FromMinutes(10);
 
     private readonly SortedDictionary<string, (ChaosNode Node, List<string> To, List<string> From)> _lost = new(StringComparer.Ordinal);
     private readonly List<(ChaosNode From, ChaosNode To)> _cuts = [];

@@ -8,16 +8,16 @@ namespace RaftStore.Kvctl.Check;
 internal sealed class Aftermath(TextWriter log, IReadOnlyList<NodeConnection> nodes)
 {
     /// <summary>How long reading and comparing may take together.</summary>
-    public static readonly TimeSpan TimeMax = TimeSpan.FromSeconds(60);
+    public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
     /// <summary>The same after an interruption. An interrupted command has one minute, and must also delete its keys in that time.</summary>
-    public static readonly TimeSpan InterruptedTimeMax = TimeSpan.FromSeconds(15);
+    public static readonly TimeSpan MaxInterruptedTime = TimeSpan.FromSeconds(15);
 
     /// <summary>How many keys to read on each node, at most.</summary>
-    public const int KeysMax = 200;
+    public const int MaxKeys = 200;
 
     /// <summary>How long to wait for one node before the next is tried.</summary>
-    private static readonly TimeSpan AttemptTimeMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxAttemptTime = TimeSpan.FromSeconds(5);
 
     /// <summary>How often to print which node it waits for.</summary>
     private static readonly TimeSpan NoteInterval = TimeSpan.FromSeconds(5);
@@ -31,17 +31,17 @@ internal sealed class Aftermath(TextWriter log, IReadOnlyList<NodeConnection> no
     /// <summary>Reads every key on every node and compares the states.</summary>
     /// <param name="reader">The client that reads.</param>
     /// <param name="keys">How many keys there are.</param>
-    /// <param name="timeMax">How long it may take. Reading gets two thirds of it, to leave time for the comparison.</param>
+    /// <param name="maxTime">How long it may take. Reading gets two thirds of it, to leave time for the comparison.</param>
     /// <param name="stop">Ends the wait. What is unknown then stays unknown.</param>
     /// <returns>What is known about the states. Does not throw if it is stopped.</returns>
-    public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan timeMax, CancellationToken stop)
+    public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan maxTime, CancellationToken stop)
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        over.CancelAfter(timeMax);
+        over.CancelAfter(maxTime);
         using (var readingOver = CancellationTokenSource.CreateLinkedTokenSource(over.Token))
         {
-            readingOver.CancelAfter(timeMax * 2 / 3);
-            await ReadEverywhereAsync(reader, Math.Min(keys, KeysMax), readingOver.Token);
+            readingOver.CancelAfter(maxTime * 2 / 3);
+            await ReadEverywhereAsync(reader, Math.Min(keys, MaxKeys), readingOver.Token);
         }
 
         StateComparison states = await StateComparison.MakeAsync(nodes, trouble => TellAsync($"waiting for equal states: {trouble}"), over.Token);
@@ -62,7 +62,7 @@ internal sealed class Aftermath(TextWriter log, IReadOnlyList<NodeConnection> no
             foreach (NodeConnection node in nodes.Where(left.ContainsKey))
             {
                 using var attempt = CancellationTokenSource.CreateLinkedTokenSource(stop);
-                attempt.CancelAfter(AttemptTimeMax);
+                attempt.CancelAfter(MaxAttemptTime);
                 while (left[node] < keys && await reader.ReadAsync(node, left[node], attempt.Token))
                 {
                     left[node]++;

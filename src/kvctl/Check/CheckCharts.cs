@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Draws what the clients saw over time, who led, and what was done to the nodes, all on one time axis.</summary>
 internal sealed class CheckCharts
 {
-    private const int BucketsMax = 240;
+    private const int MaxBuckets = 240;
     private const double Left = 62;
     private const double Width = 1060;
     private const double RateTop = 26;
@@ -27,7 +27,7 @@ internal sealed class CheckCharts
         _summary = summary;
         long second = CheckRun.UnitsPerSecond;
         long length = Math.Max(second, summary.DrivenUs);
-        _bucketUs = Math.Max(second / 2, ((length / BucketsMax / second) + (length > BucketsMax * second ? 1 : 0)) * second);
+        _bucketUs = Math.Max(second / 2, ((length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0)) * second);
         _buckets = new Bucket[(int)((length + _bucketUs - 1) / _bucketUs)];
         for (int i = 0; i < _buckets.Length; i++)
         {

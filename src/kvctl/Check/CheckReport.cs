@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Reports the result of a run as a page, as text, or as JSON.</summary>
 internal static class CheckReport
 {
-    private const int FaultsMax = 200;
+    private const int MaxFaults = 200;
 
     private const string Meaning = "Linearizable means: the cluster behaved like a single machine that handles one request at a time. Every read saw all "
         + "writes that had ended before it began.";
@@ -271,7 +271,7 @@ internal static class CheckReport
         }
 
         body.Append("<section><h2>Who led</h2><div class=\"scroll\"><table><tr><th>leader</th><th class=\"n\">term</th><th class=\"n\">since</th></tr>");
-        foreach (Leadership led in summary.Leaders.Take(FaultsMax))
+        foreach (Leadership led in summary.Leaders.Take(MaxFaults))
         {
             body.Append(CultureInfo.InvariantCulture,
                 $"<tr><td>{Html.Escape(led.Leader)}</td><td class=\"n\">{led.Term}</td><td class=\"n\">{led.FromUs / 1e6:0.0} s</td></tr>");
@@ -289,7 +289,7 @@ internal static class CheckReport
 
         body.Append("<section><h2>Faults</h2><div class=\"scroll\"><table><tr><th>fault</th><th>nodes</th><th "
             + "class=\"n\">from</th><th class=\"n\">to</th></tr>");
-        foreach (FaultSpan fault in summary.Faults.Take(FaultsMax))
+        foreach (FaultSpan fault in summary.Faults.Take(MaxFaults))
         {
             body.Append(CultureInfo.InvariantCulture,
                 $"<tr><td>{fault.Kind.ToString().ToLowerInvariant()}</td><td>{Html.Escape(fault.What)}</td><td class=\"n\">{fault.FromUs / 1e6:0.0} "
@@ -297,7 +297,7 @@ internal static class CheckReport
         }
 
         body.Append("</table></div>");
-        body.Append(summary.Faults.Count > FaultsMax ? $"<p class=\"soft\">And {summary.Faults.Count - FaultsMax} more.</p>" : string.Empty)
+        body.Append(summary.Faults.Count > MaxFaults ? $"<p class=\"soft\">And {summary.Faults.Count - MaxFaults} more.</p>" : string.Empty)
             .Append("</section>\n");
     }
 

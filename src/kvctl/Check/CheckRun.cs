@@ -15,7 +15,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     public const long UnitsPerSecond = 1_000_000;
 
     /// <summary>How long to try to delete its keys and revoke its leases.</summary>
-    private static readonly TimeSpan CleanUpMax = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxCleanUp = TimeSpan.FromSeconds(30);
 
     private readonly Stopwatch _clock = new();
     private readonly LeaderLog _leaders = new();
@@ -79,11 +79,11 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
 
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
         var aftermath = new Aftermath(session.Io.Error, connections);
-        StateComparison states = await aftermath.RunAsync(workers[0], options.Keys, wasInterrupted ? Aftermath.InterruptedTimeMax : Aftermath.TimeMax,
+        StateComparison states = await aftermath.RunAsync(workers[0], options.Keys, wasInterrupted ? Aftermath.MaxInterruptedTime : Aftermath.MaxTime,
             wasInterrupted ? CancellationToken.None : cancellationToken);
         troubles.AddRange(aftermath.Troubles);
         Operation[] history = [.. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt)];
-        IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : Aftermath.TimeMax);
+        IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : Aftermath.MaxTime);
         troubles.AddRange(missed);
         if (watch.Trouble is { } unwatched)
         {
@@ -193,7 +193,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
 
     private async Task CleanUpAsync(Func<CancellationToken, Task> removeAsync, string noteIfFailed)
     {
-        using var limit = new CancellationTokenSource(CleanUpMax);
+        using var limit = new CancellationTokenSource(MaxCleanUp);
         while (true)
         {
             try

@@ -12,7 +12,7 @@ internal sealed class CoordinationCheck
     private const int ClientsPerKind = 3;
 
     /// <summary>The most breaches of one rule that are reported.</summary>
-    private const int BreachesPerRuleMax = 3;
+    private const int MaxBreachesPerRule = 3;
 
     private readonly List<CoordinationClient> _clients = [];
 
@@ -44,7 +44,7 @@ internal sealed class CoordinationCheck
             .Where(same => same.Any(write => write.IsDone))];
         (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length)];
         return new CoordinationResult(
-            [.. breaches.GroupBy(breach => breach.Title).SelectMany(rule => rule.Take(BreachesPerRuleMax))],
+            [.. breaches.GroupBy(breach => breach.Title).SelectMany(rule => rule.Take(MaxBreachesPerRule))],
             [
                 ("leases", "leases", leases.Length),
                 ("leasesExpired", "leases that expired", leases.Count(HasExpired)),

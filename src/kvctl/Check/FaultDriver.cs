@@ -9,7 +9,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     : IDisposable
 {
     /// <summary>The most problems that are reported one by one.</summary>
-    private const int TroublesMax = 50;
+    private const int MaxTroubles = 50;
 
     /// <summary>How long the check tries to end a fault.</summary>
     private static readonly TimeSpan HealTime = TimeSpan.FromSeconds(30);
@@ -184,7 +184,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     private async Task TellAsync(string trouble)
     {
         await log.WriteLineAsync($"kvctl: check: {trouble}");
-        if (_troubles.Count < TroublesMax)
+        if (_troubles.Count < MaxTroubles)
         {
             _troubles.Add(trouble);
         }

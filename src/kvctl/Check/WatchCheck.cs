@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Check;
 internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDisposable
 {
     /// <summary>The most errors that are reported one by one.</summary>
-    private const int ErrorsMax = 10;
+    private const int MaxErrors = 10;
 
     /// <summary>The writes of leases, sessions and locks are not in the history.</summary>
     private readonly string _ignoredPrefix = prefix + CoordinationCheck.Folder;
@@ -40,11 +40,11 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
 
     /// <summary>Waits until it has seen the last acknowledged write, and stops.</summary>
     /// <returns>What it saw wrong; empty if everything fits.</returns>
-    public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan timeMax)
+    public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan maxTime)
     {
         Operation[] writes = [.. history.Where(operation => operation is { IsWrite: true, Outcome: OperationOutcome.Ok, Changed: true, Revision: > 0 })];
         long last = writes.Length == 0 ? 0 : writes.Max(write => write.Revision);
-        using var over = new CancellationTokenSource(timeMax);
+        using var over = new CancellationTokenSource(maxTime);
         while (Volatile.Read(ref _newest) < last && !_watching.IsCompleted && !over.IsCancellationRequested)
         {
             await CheckLoad.PassAsync(TimeSpan.FromMilliseconds(50), over.Token);
@@ -59,7 +59,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
             Trouble = string.Create(CultureInfo.InvariantCulture, $"the watch has seen revision {_newest}, but not yet {last}");
         }
 
-        return Trouble is null ? [.. Errors(history, writes).Take(ErrorsMax)] : [];
+        return Trouble is null ? [.. Errors(history, writes).Take(MaxErrors)] : [];
     }
 
     private IEnumerable<string> Errors(IReadOnlyList<Operation> history, Operation[] writes)

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using RaftStore.Kvctl.Output;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.CommandLine;
 

@@ -6,14 +6,14 @@ namespace RaftStore.Kvctl.CommandLine;
 internal static class Durations
 {
     /// <summary>The longest time to live that a lease can have: 285 years.</summary>
-    public const int TtlHoursMax = 2_500_000;
+    public const int MaxTtlHours = 2_500_000;
 
     /// <summary>Reads a duration of at least 1 ms.</summary>
     /// <param name="option">Its name, for errors.</param>
     /// <param name="text">The duration.</param>
-    /// <param name="hoursMax">The longest one allowed.</param>
+    /// <param name="maxHours">The longest one allowed.</param>
     /// <exception cref="UsageException">The text is not such a duration.</exception>
-    public static TimeSpan Parse(string option, string text, int hoursMax = 24)
+    public static TimeSpan Parse(string option, string text, int maxHours = 24)
     {
         int digits = 0;
         while (digits < text.Length && char.IsAsciiDigit(text[digits]))
@@ -23,7 +23,7 @@ internal static class Durations
 
         double? unitMs = text[digits..] switch { "ms" => 1, "s" => 1000, "m" => 60_000, "h" => 3_600_000, _ => null };
         if (unitMs is { } unit && long.TryParse(text.AsSpan(0, digits), NumberStyles.None, CultureInfo.InvariantCulture, out long number)
-            && number > 0 && number * unit <= hoursMax * 3_600_000.0)
+            && number > 0 && number * unit <= maxHours * 3_600_000.0)
         {
             return TimeSpan.FromMilliseconds(number * unit);
         }
@@ -33,6 +33,6 @@ internal static class Durations
             throw new UsageException($"{option} '{text}' needs a unit, such as {text}s or {text}ms");
         }
 
-        throw new UsageException($"{option} '{text}' is not a duration from 1ms to {hoursMax}h, such as 500ms, 10s or 2m");
+        throw new UsageException($"{option} '{text}' is not a duration from 1ms to {maxHours}h, such as 500ms, 10s or 2m");
     }
 }

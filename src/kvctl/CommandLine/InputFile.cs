@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.CommandLine;
 internal static class InputFile
 {
     /// <summary>The longest value that any server can be configured to accept.</summary>
-    private const int BytesMax = 16 * 1024 * 1024;
+    private const int MaxBytes = 16 * 1024 * 1024;
 
     /// <summary>Reads a whole file.</summary>
     /// <param name="what">What holds it, such as <c>the value</c>.</param>
@@ -37,7 +37,7 @@ internal static class InputFile
         while ((count = await input.ReadAsync(buffer, cancellationToken)) > 0)
         {
             bytes.Write(buffer, 0, count);
-            if (bytes.Length > BytesMax)
+            if (bytes.Length > MaxBytes)
             {
                 throw new UsageException($"{what} is larger than 16 MiB; no server takes that");
             }

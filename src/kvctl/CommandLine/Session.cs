@@ -13,7 +13,7 @@ internal sealed class Session : IDisposable
     /// <summary>Names the lock under which this program runs; see <c>kvctl lock</c>. Then its writes need that lock.</summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
-    private const int KeyBytesMax = Kv.KvCommand.KeyBytesMax;
+    private const int MaxKeyBytes = Kv.KvCommand.MaxKeyBytes;
 
     private RaftStoreClient? _client;
 
@@ -91,7 +91,7 @@ internal sealed class Session : IDisposable
         return bytes.Length switch
         {
             0 when what == "key" => throw new UsageException("the key is empty; it needs at least one byte"),
-            > KeyBytesMax => throw new UsageException($"the {what} has {bytes.Length} bytes, more than {KeyBytesMax}"),
+            > MaxKeyBytes => throw new UsageException($"the {what} has {bytes.Length} bytes, more than {MaxKeyBytes}"),
             _ => bytes,
         };
     }

@@ -9,8 +9,8 @@ namespace RaftStore.Kvctl.Commands;
 /// <summary><c>bench</c>: a closed-loop load generator.</summary>
 internal static class BenchCommand
 {
-    private const int ClientsMax = 10_000;
-    private const int ValueBytesMax = 16 * 1024 * 1024;
+    private const int MaxClients = 10_000;
+    private const int MaxValueBytes = 16 * 1024 * 1024;
     private const long DefaultReadKeys = 10_000;
 
     private static readonly (string Name, BenchWorkload Value)[] Workloads =
@@ -58,10 +58,10 @@ internal static class BenchCommand
                 Endpoints = EndpointsOf(session, benchTarget),
                 Authorization = session.Authorization,
                 Tls = session.Tls,
-                Clients = ParseNumbers("--clients", parsed.GetValue(clients)!, ClientsMax),
+                Clients = ParseNumbers("--clients", parsed.GetValue(clients)!, MaxClients),
                 Duration = Durations.Parse("--duration", parsed.GetValue(duration)!),
                 Warmup = parsed.GetValue(warmup) is "0" or "0s" ? TimeSpan.Zero : Durations.Parse("--warmup", parsed.GetValue(warmup)!),
-                ValueBytes = InRange("--value-size", parsed.GetValue(valueSize), 0, ValueBytesMax),
+                ValueBytes = InRange("--value-size", parsed.GetValue(valueSize), 0, MaxValueBytes),
                 Keys = InRange("--keys", keyCount, benchWorkload == BenchWorkload.Put ? 0 : 1, 1_000_000_000_000),
                 ReadPercent = InRange("--reads", parsed.GetValue(reads), 0, 100),
                 SkipsPreload = parsed.GetValue(skipPreload),

@@ -89,7 +89,7 @@ internal static class ChaosCommand
         var delay = new Argument<string>("DURATION") { Description = "How long to delay each message, such as 200ms; at most 60s." };
         Argument<string[]> senders = Nodes("The nodes whose messages are late. Default: all.");
         var command = new Command("delay", "Delays the messages that nodes send.") { delay, senders };
-        int DelayMs(Session session) => Milliseconds(session.Parsed.GetValue(delay)!, ChaosPlan.DelayMax, "60s");
+        int DelayMs(Session session) => Milliseconds(session.Parsed.GetValue(delay)!, ChaosPlan.MaxDelay, "60s");
         SetAction(command, options, io, session => DelayMs(session), (session, nodes, plan) =>
         {
             int delayMs = DelayMs(session);
@@ -114,7 +114,7 @@ internal static class ChaosCommand
             DefaultValueFactory = _ => "3s"
         };
         var command = new Command("stall", "Makes a node's disk hang: each write to its log waits.") { node, stall };
-        int StallMs(Session session) => Milliseconds(session.Parsed.GetValue(stall)!, ChaosPlan.LogStallMax, "10m");
+        int StallMs(Session session) => Milliseconds(session.Parsed.GetValue(stall)!, ChaosPlan.MaxLogStall, "10m");
         SetAction(command, options, io, session => StallMs(session), (session, nodes, plan) =>
         {
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
@@ -238,10 +238,10 @@ internal static class ChaosCommand
 
     private static double Factor(string text) =>
         double.TryParse(text, NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out double factor)
-            && factor is >= NodeClock.FactorMin and <= NodeClock.FactorMax
+            && factor is >= NodeClock.MinFactor and <= NodeClock.MaxFactor
             ? factor
             : throw new UsageException(
-                string.Create(CultureInfo.InvariantCulture, $"FACTOR '{text}' is not a number between {NodeClock.FactorMin} and {NodeClock.FactorMax}"));
+                string.Create(CultureInfo.InvariantCulture, $"FACTOR '{text}' is not a number between {NodeClock.MinFactor} and {NodeClock.MaxFactor}"));
 
     private static void RequireOthers(ChaosNodes nodes, string consequence)
     {

@@ -8,9 +8,9 @@ namespace RaftStore.Kvctl.Commands;
 internal sealed class ClusterView
 {
     /// <summary>How long one node may take. A quick table that lacks a row is better than a complete one that takes long.</summary>
-    private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxAnswerTime = TimeSpan.FromSeconds(2);
 
-    private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<StrangeNode> strangers)
+    private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> strangers)
     {
         ClusterId = clusterId;
         Cluster = cluster;
@@ -28,7 +28,7 @@ internal sealed class ClusterView
     public IReadOnlyList<MemberRow> Rows { get; }
 
     /// <summary>The endpoints at which a node of another cluster answers.</summary>
-    public IReadOnlyList<StrangeNode> Strangers { get; }
+    public IReadOnlyList<ForeignNode> Strangers { get; }
 
     public bool IsAnyoneThere => Rows.Any(row => row.Status is not null);
 
@@ -72,7 +72,7 @@ internal sealed class ClusterView
     }
 
     /// <summary>Which endpoints belong to which other clusters.</summary>
-    public static string Describe(IReadOnlyList<StrangeNode> strangers) =>
+    public static string Describe(IReadOnlyList<ForeignNode> strangers) =>
         string.Join("; ", strangers.GroupBy(node => node.ClusterId, node => node.Address)
             .Select(cluster => $"{string.Join(", ", cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to another cluster, {cluster.Key}"));
 
@@ -85,7 +85,7 @@ internal sealed class ClusterView
             Endpoints = session.Endpoints,
             Tls = session.Tls,
             Authorization = session.Authorization,
-            Timeout = session.Timeout < AnswerTimeMax ? session.Timeout : AnswerTimeMax,
+            Timeout = session.Timeout < MaxAnswerTime ? session.Timeout : MaxAnswerTime,
             UnreachableRounds = 1,
         });
         Answered[] everyone = await AskAllAsync(client, session.Endpoints, cancellationToken);
@@ -100,7 +100,7 @@ internal sealed class ClusterView
         Uri[] further = [.. FurtherMembers(cluster, answers)];
         Answered[] all = [.. answers, .. (await AskAllAsync(client, further, cancellationToken)).Where(answer => !IsStranger(answer))];
         return new ClusterView(clusterId ?? cluster?.ClusterId, cluster, Merge(cluster, isLeadersWord, all, session.EndpointsAreGiven),
-            [.. everyone.Where(IsStranger).Select(answer => new StrangeNode(answer.Endpoint.Authority, answer.Status!.ClusterId!))]);
+            [.. everyone.Where(IsStranger).Select(answer => new ForeignNode(answer.Endpoint.Authority, answer.Status!.ClusterId!))]);
 
         bool IsStranger(Answered answer) => answer.Status?.ClusterId is { } id && id != clusterId;
     }
@@ -198,4 +198,4 @@ internal sealed class ClusterView
 }
 
 /// <summary>A node that belongs to a cluster other than the one shown.</summary>
-internal sealed record StrangeNode(string Address, string ClusterId);
+internal sealed record ForeignNode(string Address, string ClusterId);

@@ -73,7 +73,7 @@ internal static class DelCommand
         }
 
         long deleted = 0;
-        int pageSize = ListOptions.PageSizeMax;
+        int pageSize = ListOptions.MaxPageSize;
         long shownUntil = 0;
         try
         {
@@ -81,7 +81,7 @@ internal static class DelCommand
             {
                 ListPage page = await session.Client.ListPageAsync(everything, new ListOptions { KeysOnly = true, PageSize = pageSize },
                     cancellationToken: cancellationToken);
-                bool isLast = page.Items.Count < 2 || (page.Cursor is null && pageSize == ListOptions.PageSizeMax);
+                bool isLast = page.Items.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
                 // The end of a range is exclusive, and the last key may be too long to append a byte. So the next batch deletes that key.
                 KeyRange batch = isLast ? everything : KeyRange.Between(page.Items[0].Key, page.Items[^1].Key);

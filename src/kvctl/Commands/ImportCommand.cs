@@ -11,10 +11,10 @@ namespace RaftStore.Kvctl.Commands;
 internal static class ImportCommand
 {
     /// <summary>Keys in one transaction; the most that a transaction can write is 128.</summary>
-    private const int BatchKeysMax = 100;
+    private const int MaxBatchKeys = 100;
 
     /// <summary>A transaction with more than this is sent: it may have 4 MiB.</summary>
-    private const long BatchBytesMax = 1 << 20;
+    private const long MaxBatchBytes = 1 << 20;
 
     private const long ProgressPeriodMs = 2000;
 
@@ -87,7 +87,7 @@ internal static class ImportCommand
                 }
 
                 (byte[] key, byte[] value) = Parse(what, number, line);
-                if (batch.Count == BatchKeysMax || batch.ContainsKey(key) || (batch.Count > 0 && bytes + value.Length > BatchBytesMax))
+                if (batch.Count == MaxBatchKeys || batch.ContainsKey(key) || (batch.Count > 0 && bytes + value.Length > MaxBatchBytes))
                 {
                     written += await WriteAsync(session.Client, batch, cancellationToken);
                     bytes = 0;

@@ -32,7 +32,7 @@ internal static class LeaseCommand
         var command = new Command("grant", "Creates a lease, and prints its id.") { ttl, id };
         CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
         {
-            TimeSpan lifetime = Durations.Parse("TTL", session.Parsed.GetValue(ttl)!, Durations.TtlHoursMax);
+            TimeSpan lifetime = Durations.Parse("TTL", session.Parsed.GetValue(ttl)!, Durations.MaxTtlHours);
             long? wanted = session.Parsed.GetValue(id) is { } given ? CheckId("--id", given) : null;
             Lease lease = await session.Client.Leases.GrantAsync(lifetime, wanted, cancellationToken);
             session.Print(session.IsJson ? ToJson(lease) : Text(lease.Id) + "\n");

@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Commands;
 internal static class MemberRepairCommand
 {
     /// <summary>If no node can report progress for this long, the command gives up. The repair itself continues.</summary>
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(60);
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
 
@@ -55,7 +55,7 @@ internal static class MemberRepairCommand
                 last = new RepairProgress { IsDone = true, Stage = "done", SnapshotIndex = last.SnapshotIndex, LengthBytes = last.LengthBytes };
             }
             catch (RaftStoreException failure) when (last is not null && failure.Status is (null or >= 500)
-                && Environment.TickCount64 - heardMs < SilenceMax.TotalMilliseconds)
+                && Environment.TickCount64 - heardMs < MaxSilence.TotalMilliseconds)
             {
                 await Task.Delay(Pause, cancellationToken);
             }

@@ -54,7 +54,7 @@ internal static class PutCommand
             {
                 Condition = condition,
                 WithPrevious = session.Parsed.GetValue(prev),
-                Ttl = session.Parsed.GetValue(ttl) is { } time ? Durations.Parse("--ttl", time, Durations.TtlHoursMax) : null,
+                Ttl = session.Parsed.GetValue(ttl) is { } time ? Durations.Parse("--ttl", time, Durations.MaxTtlHours) : null,
                 IdempotencyKey = session.Parsed.GetValue(once),
                 Lease = session.Parsed.GetValue(lease) is { } id ? LeaseCommand.CheckId("--lease", id) : null,
             };

@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Commands;
 internal static class SimCommand
 {
     /// <summary>More seeds than anybody will ever run, and the sum of two such numbers does not overflow.</summary>
-    private const ulong SeedMax = long.MaxValue / 2;
+    private const ulong MaxSeed = long.MaxValue / 2;
 
     public static Command Create(GlobalOptions options, CommandIo io)
     {
@@ -69,9 +69,9 @@ internal static class SimCommand
             return null;
         }
 
-        return ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out ulong number) && number < SeedMax
+        return ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out ulong number) && number < MaxSeed
             ? number
-            : throw new UsageException($"{name} '{text}' is not a whole number from 0 to {SeedMax - 1}");
+            : throw new UsageException($"{name} '{text}' is not a whole number from 0 to {MaxSeed - 1}");
     }
 
     private sealed record SimRequest(bool IsStory, ulong First, ulong Count);

@@ -183,7 +183,7 @@ internal static class StatusCommand
         if (view.Strangers.Count > 0)
         {
             json.WriteStartObject("otherClusters");
-            foreach (StrangeNode stranger in view.Strangers)
+            foreach (ForeignNode stranger in view.Strangers)
             {
                 json.WriteString(stranger.Address, stranger.ClusterId);
             }

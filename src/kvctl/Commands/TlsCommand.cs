@@ -12,7 +12,7 @@ internal static class TlsCommand
 {
     private const int AuthorityYears = 10;
 
-    private const int DaysMax = 3650;
+    private const int MaxDays = 3650;
 
     /// <summary>A certificate that a server can show.</summary>
     private static readonly Oid ServerUse = new("1.3.6.1.5.5.7.3.1");
@@ -63,9 +63,9 @@ internal static class TlsCommand
         CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
         {
             int valid = session.Parsed.GetValue(days);
-            if (valid is < 1 or > DaysMax)
+            if (valid is < 1 or > MaxDays)
             {
-                throw new UsageException($"--days must be from 1 to {DaysMax}, not {valid}");
+                throw new UsageException($"--days must be from 1 to {MaxDays}, not {valid}");
             }
 
             Write(session, session.Parsed.GetValue(directory)!, session.Parsed.GetValue(names)!,

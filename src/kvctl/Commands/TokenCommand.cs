@@ -44,7 +44,7 @@ internal static class TokenCommand
         var command = new Command("create", "Makes a token and prints it. Nobody can look it up later.") { name, roles, ttl };
         CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
         {
-            TimeSpan? life = session.Parsed.GetValue(ttl) is { } text ? Durations.Parse("--ttl", text, Durations.TtlHoursMax) : null;
+            TimeSpan? life = session.Parsed.GetValue(ttl) is { } text ? Durations.Parse("--ttl", text, Durations.MaxTtlHours) : null;
             TokenInfo made = await session.Client.Auth.MakeTokenAsync(
                 session.Parsed.GetValue(name)!, session.Parsed.GetValue(roles) ?? [], life, cancellationToken);
             session.Print(session.IsJson ? ToJson(made) : made.Token + "\n");

@@ -12,9 +12,9 @@ namespace RaftStore.Kvctl.Migration;
 internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
 {
     /// <summary>Answers that wait to be merged. They are merged after every batch that is copied.</summary>
-    private const int AnswersMax = 64;
+    private const int MaxAnswers = 64;
 
-    private readonly Channel<List<Event>> _answers = Channel.CreateBounded<List<Event>>(AnswersMax);
+    private readonly Channel<List<Event>> _answers = Channel.CreateBounded<List<Event>>(MaxAnswers);
     private readonly LinkedList<Event> _changes = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, LinkedListNode<Event>> _nodes = new(KeyComparer.Instance);
     private long _next = after + 1;

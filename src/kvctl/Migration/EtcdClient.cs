@@ -12,7 +12,7 @@ namespace RaftStore.Kvctl.Migration;
 internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access, TimeSpan timeout) : IDisposable
 {
     /// <summary>How often each endpoint is tried before a call fails.</summary>
-    private const int RoundsMax = 4;
+    private const int MaxRounds = 4;
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(300);
 
@@ -84,7 +84,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
                 cancellationToken.ThrowIfCancellationRequested();
                 bool isTransient = e.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled;
                 bool isLogin = e.StatusCode == StatusCode.Unauthenticated && access.User is not null;
-                if ((!isTransient && !isLogin) || attempt >= RoundsMax * _channels.Length)
+                if ((!isTransient && !isLogin) || attempt >= MaxRounds * _channels.Length)
                 {
                     throw new EtcdException(isTransient && !e.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal)
                         ? $"{Name} does not answer. Is it up, and is this its client address?"

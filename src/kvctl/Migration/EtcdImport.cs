@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Migration;
 internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, KeySpan range, LeaseCopies leases)
 {
     /// <summary>Keys in one transaction; etcd's limit is 128 operations.</summary>
-    private const int BatchKeysMax = 100;
+    private const int MaxBatchKeys = 100;
 
     /// <summary>How many groups of directories are copied at the same time.</summary>
     private const int Lanes = 16;
@@ -19,10 +19,10 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     private const long ProgressPeriodMs = 2000;
 
     /// <summary>How often the keys that differ are compared again: a change may still be under way.</summary>
-    private const int ComparisonsMax = 10;
+    private const int MaxComparisons = 10;
 
     /// <summary>The most differences that are looked at one by one.</summary>
-    private const int DifferencesMax = 1000;
+    private const int MaxDifferences = 1000;
 
     private static readonly TimeSpan MergePause = TimeSpan.FromMilliseconds(50);
 
@@ -84,7 +84,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
                 return;
             }
 
-            await WriteAsync(feed.Take(BatchKeysMax), CancellationToken.None);
+            await WriteAsync(feed.Take(MaxBatchKeys), CancellationToken.None);
             Show($"followed {Words.Count(feed.Seen, "change")}, {feed.Waiting} waiting");
         }
     }
@@ -98,8 +98,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             StoreListing.ListAsync(source, range, keysOnly: false, cancellationToken),
             StoreListing.ListAsync(target, range, keysOnly: false, cancellationToken),
             cancellationToken);
-        List<KeyPair> different = await differences.Take(DifferencesMax).ToListAsync(cancellationToken);
-        for (int i = 0; i < ComparisonsMax && different.Count > 0; i++)
+        List<KeyPair> different = await differences.Take(MaxDifferences).ToListAsync(cancellationToken);
+        for (int i = 0; i < MaxComparisons && different.Count > 0; i++)
         {
             await Task.Delay(ComparisonPause, cancellationToken);
             await CatchUpAsync(feed, cancellationToken);
@@ -135,7 +135,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             done += some.Count;
             await WriteAsync(items.ConvertAll(item => new Event { Kv = item }), cancellationToken);
             Interlocked.Add(ref _copied, items.Count);
-            most = (int)Math.Clamp(some.Count * (long)StoreListing.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, BatchKeysMax);
+            most = (int)Math.Clamp(some.Count * (long)StoreListing.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, MaxBatchKeys);
         }
     }
 
@@ -143,14 +143,14 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     {
         for (feed.Merge(); feed.Waiting > 0; feed.Merge())
         {
-            await WriteAsync(feed.Take(BatchKeysMax), cancellationToken);
+            await WriteAsync(feed.Take(MaxBatchKeys), cancellationToken);
         }
     }
 
     private async Task<List<KeyPair>> CompareAsync(List<ReadOnlyMemory<byte>> keys, CancellationToken cancellationToken)
     {
         List<KeyPair> different = [];
-        foreach (ReadOnlyMemory<byte>[] some in keys.Chunk(BatchKeysMax))
+        foreach (ReadOnlyMemory<byte>[] some in keys.Chunk(MaxBatchKeys))
         {
             Dictionary<ReadOnlyMemory<byte>, KeyValue> copies = (await ReadAsync(target, [.. some], cancellationToken))
                 .ToDictionary(item => item.Key, KeyComparer.Instance);
@@ -185,7 +185,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
                 + "Import into an empty cluster, or add --delete to delete such keys");
         }
 
-        foreach (KeyValue[] some in others.Chunk(BatchKeysMax))
+        foreach (KeyValue[] some in others.Chunk(MaxBatchKeys))
         {
             await WriteAsync([.. some.Select(key => new Event { Type = EventType.Delete, Kv = key })], cancellationToken);
         }

@@ -9,16 +9,16 @@ internal static class StoreListing
     /// <summary>How many bytes of values a page should have. The size of one page decides the number of keys in the next.</summary>
     public const int PageBytes = 1 << 20;
 
-    private const int PageKeysMin = 4;
+    private const int MinPageKeys = 4;
 
     /// <summary>etcd answers with as many keys as it is asked for, without their values at least.</summary>
-    private const int PageKeysMax = 10_000;
+    private const int MaxPageKeys = 10_000;
 
     /// <summary>Lists a range in the order of its keys, each as it is when its page is read.</summary>
     public static async IAsyncEnumerable<KeyValue> ListAsync(
         EtcdClient store, KeySpan range, bool keysOnly, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        int limit = keysOnly ? PageKeysMax : PageKeysMin;
+        int limit = keysOnly ? MaxPageKeys : MinPageKeys;
         while (true)
         {
             RangeResponse page = await store.CallAsync(EtcdMethods.Range, range.ToRequest(limit, keysOnly), cancellationToken);
@@ -35,7 +35,7 @@ internal static class StoreListing
             }
 
             range = range.After(last.Key);
-            limit = (int)Math.Clamp(limit * (long)PageBytes / bytes, PageKeysMin, PageKeysMax);
+            limit = (int)Math.Clamp(limit * (long)PageBytes / bytes, MinPageKeys, MaxPageKeys);
         }
     }
 

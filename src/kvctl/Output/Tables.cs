@@ -18,10 +18,10 @@ internal static class Tables
         string[][] cells = [[.. headings], .. rows.Select(row => row.Select(cell => Escape.Line(cell)).ToArray())];
         int[] widths = [.. headings.Select((_, column) => cells.Max(row => row[column].Length))];
         List<int> shown = [.. Enumerable.Range(0, headings.Count)];
-        int widthMax = io.IsOutputTerminal ? io.TerminalWidth() : int.MaxValue;
+        int maxWidth = io.IsOutputTerminal ? io.TerminalWidth() : int.MaxValue;
         foreach (string heading in expendable)
         {
-            if (TotalOf(shown, widths) <= widthMax)
+            if (TotalOf(shown, widths) <= maxWidth)
             {
                 break;
             }
@@ -29,7 +29,7 @@ internal static class Tables
             shown.RemoveAll(column => headings[column] == heading);
         }
 
-        Wrap(cells, widths, shown, widthMax);
+        Wrap(cells, widths, shown, maxWidth);
         var text = new StringBuilder();
         AppendRow(text, cells[0], widths, shown);
         text.Append("  ").AppendJoin(Gap, shown.Select(column => new string('─', widths[column]))).Append('\n');
@@ -44,9 +44,9 @@ internal static class Tables
     private static int TotalOf(List<int> shown, int[] widths) => 2 + shown.Sum(column => widths[column]) + ((shown.Count - 1) * Gap.Length);
 
     /// <summary>Breaks the widest column between its words, if the table fits then; a longer line is better than half a word.</summary>
-    private static void Wrap(string[][] cells, int[] widths, List<int> shown, int widthMax)
+    private static void Wrap(string[][] cells, int[] widths, List<int> shown, int maxWidth)
     {
-        int excess = TotalOf(shown, widths) - widthMax;
+        int excess = TotalOf(shown, widths) - maxWidth;
         int widest = shown.MaxBy(column => widths[column]);
         int width = widths[widest] - excess;
         if (excess <= 0 || cells.Any(row => row[widest].Split(' ').Any(word => word.Length > width)))

@@ -3,10 +3,11 @@ using System.Text;
 using System.Text.Json;
 using RaftStore.Kvctl.CommandLine;
 using RaftStore.Kvctl.Output;
-using RaftStore.Node;
-using RaftStore.Node.Formation;
-using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Recovery;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Kvctl.Snapshots;
 
@@ -43,7 +44,7 @@ internal static class SnapshotFiles
             PosixFileSystem files = new();
             try
             {
-                plan.Write(files, target.Data, KeptSnapshot.Load(files, file), kept.Metadata.LastIncluded.Term);
+                plan.Write(files, target.Data, BackupFile.Load(files, file), kept.Metadata.LastIncluded.Term);
                 session.Print(session.IsJson ? Json.Write(json => WriteRestored(json, plan, target, kept)) + "\n" : Restored(plan, target, kept));
                 return ExitCode.Ok;
             }
@@ -55,7 +56,7 @@ internal static class SnapshotFiles
     }
 
     /// <summary>Writes the JSON members that describe a snapshot.</summary>
-    public static void Write(Utf8JsonWriter json, string file, KeptSnapshot kept)
+    public static void Write(Utf8JsonWriter json, string file, BackupFile kept)
     {
         json.WriteString("file", file);
         json.WriteString("clusterId", kept.Cluster.ToString());
@@ -83,7 +84,7 @@ internal static class SnapshotFiles
     }
 
     /// <summary>Checks a whole file, and passes what it holds to a function.</summary>
-    private static int WithFile(Session session, string file, Func<KeptSnapshot, int> run)
+    private static int WithFile(Session session, string file, Func<BackupFile, int> run)
     {
         // Reading a pipe would wait for a writer.
         if (PosixFileSystem.IsSpecialFile(file))
@@ -93,7 +94,7 @@ internal static class SnapshotFiles
 
         try
         {
-            return run(KeptSnapshot.Check(new PosixFileSystem(), file));
+            return run(BackupFile.Check(new PosixFileSystem(), file));
         }
         catch (DataDirectoryException damaged)
         {
@@ -132,7 +133,7 @@ internal static class SnapshotFiles
         }
     }
 
-    private static string Text(KeptSnapshot kept)
+    private static string Text(BackupFile kept)
     {
         var text = new StringBuilder();
         text.Append(string.Create(CultureInfo.InvariantCulture, $"""
@@ -156,7 +157,7 @@ internal static class SnapshotFiles
         return text.Append("every checksum matches\n").ToString();
     }
 
-    private static string Restored(NewCluster plan, RestoreTarget target, KeptSnapshot kept) => string.Create(CultureInfo.InvariantCulture, $"""
+    private static string Restored(NewCluster plan, RestoreTarget target, BackupFile kept) => string.Create(CultureInfo.InvariantCulture, $"""
         restored revision {kept.Facts.Revision} of cluster {kept.Cluster}: {Words.Count(kept.Facts.Keys, "key")}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
         all earlier revisions are compacted
@@ -164,7 +165,7 @@ internal static class SnapshotFiles
 
         """);
 
-    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, KeptSnapshot kept)
+    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, BackupFile kept)
     {
         json.WriteString("clusterId", plan.Cluster.ToString());
         json.WriteString("name", plan.Name);

@@ -2,8 +2,8 @@ using System.Globalization;
 using RaftStore.Client;
 using RaftStore.Kvctl.CommandLine;
 using RaftStore.Kvctl.Output;
-using RaftStore.Node;
-using RaftStore.Storage;
+using RaftStore.Node.Recovery;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Snapshots;
 
@@ -23,7 +23,7 @@ internal static class SnapshotSave
             await using FileStream target = new(temporary, FileMode.Open, FileAccess.Write);
             SnapshotResult received = await session.Client.SnapshotAsync(target, session.Consistency, new Progress(session, written), cancellationToken);
             await target.FlushAsync(cancellationToken);
-            KeptSnapshot kept = Publish(files, written, temporary, path, received);
+            BackupFile kept = Publish(files, written, temporary, path, received);
             Print(session, file, kept);
             return ExitCode.Ok;
         }
@@ -85,9 +85,9 @@ internal static class SnapshotSave
         }
     }
 
-    private static KeptSnapshot Publish(PosixFileSystem files, IFile written, string temporary, string path, SnapshotResult received)
+    private static BackupFile Publish(PosixFileSystem files, IFile written, string temporary, string path, SnapshotResult received)
     {
-        KeptSnapshot kept = KeptSnapshot.Check(files, temporary);
+        BackupFile kept = BackupFile.Check(files, temporary);
         if (kept.Facts.Revision != received.Revision)
         {
             throw new DataDirectoryException(temporary, -1,
@@ -100,7 +100,7 @@ internal static class SnapshotSave
         return kept;
     }
 
-    private static void Print(Session session, string file, KeptSnapshot kept) => session.Print(session.IsJson
+    private static void Print(Session session, string file, BackupFile kept) => session.Print(session.IsJson
         ? Json.Write(json => SnapshotFiles.Write(json, file, kept)) + "\n"
         : string.Create(CultureInfo.InvariantCulture,
             $"saved revision {kept.Facts.Revision} to {file}: {Words.Count(kept.Facts.Keys, "key")}, {kept.Metadata.LengthBytes} bytes, verified\n"));
@@ -109,14 +109,14 @@ internal static class SnapshotSave
     private sealed class Progress(Session session, IFile written) : IProgress<long>
     {
         private const int PeriodMs = 1000;
-        private const int UnsyncedBytesMax = 2 << 20;
+        private const int MaxUnsyncedBytes = 2 << 20;
 
         private long _shownUntil = Environment.TickCount64 + PeriodMs;
         private long _syncedBytes;
 
         public void Report(long value)
         {
-            if (value - _syncedBytes >= UnsyncedBytesMax)
+            if (value - _syncedBytes >= MaxUnsyncedBytes)
             {
                 written.DataSync();
                 _syncedBytes = value;

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Tests.Fakes;
 /// <summary>An etcd of one member in a process of its own, with a new data directory.</summary>
 internal sealed class RealEtcd : IDisposable
 {
-    private static readonly TimeSpan StartTimeMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MaxStartTime = TimeSpan.FromSeconds(60);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kvctl-etcd-").FullName;
     private readonly TaskCompletionSource _isReady = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -39,7 +39,7 @@ internal sealed class RealEtcd : IDisposable
     public static async Task<RealEtcd> StartAsync()
     {
         var etcd = new RealEtcd();
-        await etcd._isReady.Task.WaitAsync(StartTimeMax);
+        await etcd._isReady.Task.WaitAsync(MaxStartTime);
         return etcd;
     }
 

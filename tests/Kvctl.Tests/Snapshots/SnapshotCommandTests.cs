@@ -1,9 +1,11 @@
 using System.Runtime.Versioning;
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Kvctl.Tests.Fakes;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Kvctl.Tests.Snapshots;
 

@@ -8,7 +8,7 @@ internal static class Clients
         Endpoints = endpoints,
         ClusterId = "c1",
         Timeout = TimeSpan.FromSeconds(30),
-        ReadPatience = TimeSpan.FromSeconds(30),
+        HedgingDelay = TimeSpan.FromSeconds(30),
         ConnectTimeout = TimeSpan.FromSeconds(30),
         RetryDelay = TimeSpan.FromMilliseconds(1),
     });
@@ -19,7 +19,7 @@ internal static class Clients
         Endpoints = endpoints,
         ClusterId = "c1",
         Timeout = timeout,
-        ReadPatience = timeout / 3,
+        HedgingDelay = timeout / 3,
         ConnectTimeout = TimeSpan.FromSeconds(30),
         RetryDelay = TimeSpan.FromMilliseconds(1),
     });

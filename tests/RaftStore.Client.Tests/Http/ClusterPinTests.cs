@@ -234,7 +234,7 @@ public sealed class ClusterPinTests
     {
         Endpoints = endpoints,
         Timeout = TimeSpan.FromSeconds(30),
-        ReadPatience = TimeSpan.FromSeconds(30),
+        HedgingDelay = TimeSpan.FromSeconds(30),
         ConnectTimeout = TimeSpan.FromSeconds(30),
         RetryDelay = TimeSpan.FromMilliseconds(1),
     });

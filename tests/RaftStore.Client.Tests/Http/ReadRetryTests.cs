@@ -51,7 +51,7 @@ public sealed class ReadRetryTests
             Endpoints = [silent.Endpoint, server.Endpoint],
             ClusterId = "c1",
             Timeout = TimeSpan.FromSeconds(60),
-            ReadPatience = TimeSpan.FromMilliseconds(100),
+            HedgingDelay = TimeSpan.FromMilliseconds(100),
         });
 
         Assert.NotNull((await client.GetAsync("k")).Item);
@@ -76,7 +76,7 @@ public sealed class ReadRetryTests
         {
             Endpoints = [slow.Endpoint, silent.Endpoint],
             Timeout = TimeSpan.FromSeconds(60),
-            ReadPatience = TimeSpan.FromMilliseconds(50),
+            HedgingDelay = TimeSpan.FromMilliseconds(50),
         });
 
         GetResult result = await client.GetAsync("k");
@@ -171,7 +171,7 @@ public sealed class ReadRetryTests
         {
             Endpoints = [server.Endpoint],
             Timeout = TimeSpan.FromMilliseconds(300),
-            AnswerBytesMax = 4999,
+            MaxAnswerBytes = 4999,
         });
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));

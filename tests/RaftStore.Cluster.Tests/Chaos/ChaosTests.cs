@@ -21,9 +21,9 @@ public sealed class ChaosTests(Xunit.Abstractions.ITestOutputHelper output)
         var nemesis = new Nemesis(cluster, new Random(seed));
         load.Start();
 
-        long doneMin = 20L * seconds;
-        int deedsMin = seconds / 4;
-        await nemesis.RunAsync(TimeSpan.FromSeconds(seconds), () => load.Done > doneMin && nemesis.Deeds >= deedsMin);
+        long minDone = 20L * seconds;
+        int minDeeds = seconds / 4;
+        await nemesis.RunAsync(TimeSpan.FromSeconds(seconds), () => load.Done > minDone && nemesis.Deeds >= minDeeds);
         Assert.All(cluster.Nodes, node => Assert.True(node.IsRunning, $"{node.Name} ended by itself:\n{node.Output}"));
         await cluster.AllReadyAsync();
         await load.DoneAsync(100);
@@ -36,8 +36,8 @@ public sealed class ChaosTests(Xunit.Abstractions.ITestOutputHelper output)
 
         await load.CheckAsync();
         await SameStateAsync(cluster);
-        Assert.True(load.Done > doneMin, $"the cluster hardly served: {load.Summary}");
-        Assert.True(nemesis.Deeds >= deedsMin, $"the nemesis hardly did anything: {nemesis.Summary}");
+        Assert.True(load.Done > minDone, $"the cluster hardly served: {load.Summary}");
+        Assert.True(nemesis.Deeds >= minDeeds, $"the nemesis hardly did anything: {nemesis.Summary}");
     }
 
     /// <summary>Once idle, every node has applied the same entries, and all state hashes at equal indexes match.</summary>

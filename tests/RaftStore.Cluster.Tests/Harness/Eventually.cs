@@ -9,7 +9,7 @@ internal static class Eventually
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>A long wait looks less and less often, because each look takes processor time from the nodes that it waits for.</summary>
-    private static readonly TimeSpan IntervalMax = TimeSpan.FromMilliseconds(150);
+    private static readonly TimeSpan MaxInterval = TimeSpan.FromMilliseconds(150);
 
     /// <summary>Returns once the condition holds.</summary>
     /// <param name="what">The condition in words, for the failure message.</param>
@@ -26,7 +26,7 @@ internal static class Eventually
             }
 
             await ticks.WaitForNextTickAsync();
-            ticks.Period = ticks.Period < IntervalMax ? ticks.Period * 1.2 : IntervalMax;
+            ticks.Period = ticks.Period < MaxInterval ? ticks.Period * 1.2 : MaxInterval;
         }
     }
 

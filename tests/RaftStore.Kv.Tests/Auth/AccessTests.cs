@@ -1,5 +1,8 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Auth;
 
@@ -130,7 +133,7 @@ public sealed class AccessTests
     [Fact]
     public void IdempotencyKey_OfSomebodyElse_TellsNothing()
     {
-        ReadOnlyMemory<byte> put = OnceCommand.Encode("key", PutCommand.Encode("a/1"u8, "new"u8, wantsPrevious: true));
+        ReadOnlyMemory<byte> put = IdempotentCommand.Encode("key", PutCommand.Encode("a/1"u8, "new"u8, wantsPrevious: true));
 
         Assert.Equal("old", Bytes.Text(As(Both, put).Previous!.Value.Value));
         Assert.Equal("old", Bytes.Text(As(Both, put).Previous!.Value.Value));
@@ -140,7 +143,7 @@ public sealed class AccessTests
     [Fact]
     public void IdempotencyKey_RefusedForWantOfARight_IsNotRemembered()
     {
-        ReadOnlyMemory<byte> put = OnceCommand.Encode("key", PutCommand.Encode("b/1"u8, "new"u8));
+        ReadOnlyMemory<byte> put = IdempotentCommand.Encode("key", PutCommand.Encode("b/1"u8, "new"u8));
         Assert.Equal(KvStatus.Forbidden, As(Both, put).Status);
         Change(isEnabled: true, Role("all-a", "", KeyAccess.Read | KeyAccess.Write));
 
@@ -208,7 +211,7 @@ public sealed class AccessTests
     private static KvCompare Compare(KeyRange range) => new(range.Start, range, KvCompareTarget.Version, KvCompareOperator.Greater, 0, default);
 
     private static AuthRole Role(string name, string prefix, KeyAccess access) =>
-        new(name, [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)], AdminRights.None);
+        new(name, [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)], AdminPermissions.None);
 
     private static AuthAccount User(string name, long number, string role) => new(name, IsToken: false, number, "", 0, 0, [role]);
 
@@ -218,7 +221,7 @@ public sealed class AccessTests
         Assert.Equal(KvStatus.Done, As(AuthAccount.ClusterNumber, change.Encode()).Status);
     }
 
-    private KvResult As(long account, ReadOnlyMemory<byte> command) => Apply(ActingCommand.Encode(account, command.Span).ToArray());
+    private KvResult As(long account, ReadOnlyMemory<byte> command) => Apply(AuthorizedCommand.Encode(account, command.Span).ToArray());
 
     private KvResult Apply(byte[] command)
     {

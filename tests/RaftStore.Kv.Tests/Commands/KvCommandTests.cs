@@ -1,3 +1,4 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Support;
 
@@ -33,7 +34,7 @@ public sealed class KvCommandTests
         .. Leases,
         (new AuthChange(3, IsEnabled: true)
         {
-            Puts = [new AuthRole("r", [new KeyPermission(Bytes.Range("a", null), KeyAccess.Read)], AdminRights.Members)],
+            Puts = [new AuthRole("r", [new KeyPermission(Bytes.Range("a", null), KeyAccess.Read)], AdminPermissions.Members)],
             Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
         }).Encode().ToArray(),
         new LoginCommand(new Kv.Tables.Login(1, 2, 3, 4), 5).Encode().ToArray(),
@@ -97,7 +98,7 @@ public sealed class KvCommandTests
         Assert.Equal("0D010000" + "03000000" + "0100000000000000" + "0200000000000000" + "0100000000000000", Convert.ToHexString(Leases[5]));
         Assert.Equal("0E010000" + "03000000" + "0700000000000000" + "6A6F62", Convert.ToHexString(Leases[6]));
         Assert.Equal("0F010000" + "03000000" + "0700000000000000" + "6A6F62" + "FF", Convert.ToHexString(FencedCommand.Encode("job", 7, [0xFF]).Span));
-        Assert.Equal("10010000" + "02" + "7831" + "FF", Convert.ToHexString(OnceCommand.Encode("x1", [0xFF]).Span));
+        Assert.Equal("10010000" + "02" + "7831" + "FF", Convert.ToHexString(IdempotentCommand.Encode("x1", [0xFF]).Span));
     }
 
     [Fact]
@@ -171,7 +172,7 @@ public sealed class KvCommandTests
     [Fact]
     public void HasValidKeys_KeyEmptyOrTooLong_IsFalse()
     {
-        byte[] tooLong = new byte[KvCommand.KeyBytesMax + 1];
+        byte[] tooLong = new byte[KvCommand.MaxKeyBytes + 1];
 
         Assert.False(new PutCommand([], "v"u8).HasValidKeys);
         Assert.False(new PutCommand(tooLong, "v"u8).HasValidKeys);
@@ -343,14 +344,14 @@ public sealed class KvCommandTests
     [Fact]
     public void Encoders_InvalidArguments_Throw()
     {
-        byte[] tooLong = new byte[KvCommand.KeyBytesMax + 1];
+        byte[] tooLong = new byte[KvCommand.MaxKeyBytes + 1];
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode([], "v"u8));
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode(tooLong, "v"u8));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteCommand.Encode(tooLong));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.From(tooLong)));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.Between("a"u8.ToArray(), tooLong)));
         Assert.Throws<ArgumentOutOfRangeException>(
-            () => PutCommand.WriteHeader(new byte[64], "k"u8, KvCommand.ValueBytesMax + 1, default, wantsPrevious: false));
+            () => PutCommand.WriteHeader(new byte[64], "k"u8, KvCommand.MaxValueBytes + 1, default, wantsPrevious: false));
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.WriteHeader(new byte[64], "k"u8, -1, default, wantsPrevious: false));
         Assert.Throws<ArgumentException>(() => PutCommand.WriteHeader(new byte[20], "k"u8, 0, default, wantsPrevious: false));
         Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.Exists, 1)));

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Commands;
@@ -56,7 +57,7 @@ public sealed class KvResultTests
     public void TryRead_PartsTooDeep_Fails()
     {
         KvResult result = new(KvStatus.Done, 1, 0, 0, null);
-        for (int depth = 0; depth < KvResult.DepthMax; depth++)
+        for (int depth = 0; depth < KvResult.MaxDepth; depth++)
         {
             result = new KvResult(KvStatus.Done, 1, 0, 0, null) { Parts = [result] };
         }

@@ -1,4 +1,5 @@
 using System.Collections;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
@@ -40,7 +41,7 @@ public sealed class SeveralCommandTests
         entry.Begin(index, 0);
         entry.Result = new CommandKind<SeveralCommand>().Apply([SeveralCommand.Kind, .. operations.SelectMany(WithLength)], entry);
         int calls = 1;
-        for (int versionsMax = versionsAtOnce; !entry.GoOn(ref versionsMax); versionsMax = versionsAtOnce)
+        for (int maxVersions = versionsAtOnce; !entry.GoOn(ref maxVersions); maxVersions = versionsAtOnce)
         {
             calls++;
         }
@@ -65,7 +66,7 @@ public sealed class SeveralCommandTests
             return null;
         }
 
-        bool ICommand<SeveralCommand>.IsAllowed(AccountRights rights, KvState? state) => true;
+        bool ICommand<SeveralCommand>.IsAllowed(AccountPermissions rights, KvState? state) => true;
 
         KvResult ICommand<SeveralCommand>.Apply(AppliedEntry entry)
         {

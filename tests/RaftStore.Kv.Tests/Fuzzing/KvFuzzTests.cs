@@ -1,5 +1,7 @@
 using System.Text;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Kv.Tests.Fuzzing;
@@ -50,7 +52,7 @@ public sealed class KvFuzzTests
                     return refusal;
                 }
             },
-            allocatedBytesMax: 1 << 20).Run();
+            maxAllocatedBytes: 1 << 20).Run();
 
         Assert.True(places.Count >= 8, string.Join('\n', places));
     }
@@ -96,7 +98,7 @@ public sealed class KvFuzzTests
             inputs: 5_000,
 
             // Memory for a value is allocated before the value is read, as much as its header claims. The longest value has 16 MiB.
-            allocatedBytesMax: 17 << 20).Run();
+            maxAllocatedBytes: 17 << 20).Run();
 
         Assert.True(places.Count >= 6, string.Join('\n', places));
     }

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 

@@ -1,5 +1,7 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Leases;
 
@@ -125,7 +127,7 @@ public sealed class LeaseTests
     public void Put_FullLease_IsRefused()
     {
         Grant(7, 1000);
-        for (int i = 0; i < KvLease.KeysMax; i++)
+        for (int i = 0; i < KvLease.MaxKeys; i++)
         {
             Apply(PutCommand.Encode(Bytes.Numbered("k", i), [], lease: PutLease.Of(7)));
         }
@@ -136,8 +138,8 @@ public sealed class LeaseTests
         puts.Put(new PutCommand("x"u8, "1"u8));
         puts.Put(new PutCommand("y"u8, "1"u8, lease: PutLease.Of(7)));
         Assert.Equal(KvStatus.LeaseFull, Apply(new KvTransaction([], puts, new KvOperations()).Encode().Span).Status);
-        Assert.Equal(KvLease.KeysMax, Current().KeyCount);
-        Assert.Equal(KvLease.KeysMax, Apply(new RevokeLeaseCommand(7).Encode().Span).Deleted);
+        Assert.Equal(KvLease.MaxKeys, Current().KeyCount);
+        Assert.Equal(KvLease.MaxKeys, Apply(new RevokeLeaseCommand(7).Encode().Span).Deleted);
     }
 
     [Fact]
@@ -204,7 +206,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void ClientLeasesMax_Reached_RefusesMoreToThatClientOnly()
+    public void MaxClientLeases_Reached_RefusesMoreToThatClientOnly()
     {
         Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("clientLeasesMax")!, 3)]));
         Grant(7, 1000);
@@ -222,10 +224,10 @@ public sealed class LeaseTests
         Assert.Equal(KvStatus.TooManyLeases, Grant(0, 1000).Status);
         Assert.Equal(KvStatus.TooManyLeases, Put("b", PutLease.Lasting(1000)).Status);
         Assert.Equal(KvStatus.Done, Put("a", PutLease.Lasting(1000)).Status);
-        Assert.Equal(KvStatus.Done, Apply(ActingCommand.Encode(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
 
         // Somebody else's key with a ttl is one more lease for whoever puts it.
-        Assert.Equal(KvStatus.Done, Apply(ActingCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: PutLease.Lasting(1000))).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: PutLease.Lasting(1000))).Span).Status);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
         Assert.Equal(KvStatus.TooManyLeases, Put("a", PutLease.Lasting(1000)).Status);
 

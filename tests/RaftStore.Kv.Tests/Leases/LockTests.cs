@@ -1,5 +1,7 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Leases;
 
@@ -195,14 +197,14 @@ public sealed class LockTests
     public void Once_RepeatedCommand_ReturnsTheFirstResult()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8, wantsPrevious: true);
-        KvResult first = Apply(OnceCommand.Encode("try-1", put).Span);
+        KvResult first = Apply(IdempotentCommand.Encode("try-1", put).Span);
         Apply(PutCommand.Encode("k"u8, "2"u8));
         Reload();
 
-        KvResult again = Apply(OnceCommand.Encode("try-1", put).Span);
+        KvResult again = Apply(IdempotentCommand.Encode("try-1", put).Span);
 
         Assert.Equal((first.Status, first.Revision, first.Version), (again.Status, again.Revision, again.Version));
-        Assert.Equal(KvStatus.KeyReused, Apply(OnceCommand.Encode("try-1", PutCommand.Encode("k"u8, "3"u8)).Span).Status);
+        Assert.Equal(KvStatus.KeyReused, Apply(IdempotentCommand.Encode("try-1", PutCommand.Encode("k"u8, "3"u8)).Span).Status);
         Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
         Assert.Equal("2", Bytes.Text(item.Value));
     }
@@ -211,22 +213,22 @@ public sealed class LockTests
     public void Once_RefusedCommand_IsRefusedAgainAlthoughItWouldPassNow()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8, new KvCondition(KvConditionKind.Exists, 0));
-        Assert.Equal(KvStatus.ConditionFailed, Apply(OnceCommand.Encode("x", put).Span).Status);
+        Assert.Equal(KvStatus.ConditionFailed, Apply(IdempotentCommand.Encode("x", put).Span).Status);
         Apply(PutCommand.Encode("k"u8, "2"u8));
 
-        Assert.Equal(KvStatus.ConditionFailed, Apply(OnceCommand.Encode("x", put).Span).Status);
+        Assert.Equal(KvStatus.ConditionFailed, Apply(IdempotentCommand.Encode("x", put).Span).Status);
     }
 
     [Fact]
     public void Once_AfterTenMinutes_IsCarriedOutAgain()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8);
-        Apply(OnceCommand.Encode("x", put).Span);
-        _timeMs += OnceCommand.RememberedMs - 1;
-        Assert.Equal(1, Apply(OnceCommand.Encode("x", put).Span).Version);
+        Apply(IdempotentCommand.Encode("x", put).Span);
+        _timeMs += IdempotentCommand.RememberedMs - 1;
+        Assert.Equal(1, Apply(IdempotentCommand.Encode("x", put).Span).Version);
         _timeMs++;
 
-        Assert.Equal(2, Apply(OnceCommand.Encode("x", put).Span).Version);
+        Assert.Equal(2, Apply(IdempotentCommand.Encode("x", put).Span).Version);
     }
 
     [Fact]
@@ -234,12 +236,12 @@ public sealed class LockTests
     {
         for (int i = 0; i < 20; i++)
         {
-            Apply(OnceCommand.Encode("burst" + i, PutCommand.Encode("k"u8, "1"u8)).Span);
+            Apply(IdempotentCommand.Encode("burst" + i, PutCommand.Encode("k"u8, "1"u8)).Span);
         }
 
         _timeMs += 24 * 3_600_000;
 
-        Assert.Equal(21, Apply(OnceCommand.Encode("burst19", PutCommand.Encode("k"u8, "1"u8)).Span).Version);
+        Assert.Equal(21, Apply(IdempotentCommand.Encode("burst19", PutCommand.Encode("k"u8, "1"u8)).Span).Version);
     }
 
     [Theory]
@@ -257,7 +259,7 @@ public sealed class LockTests
             operations = outer;
         }
 
-        byte[] command = OnceCommand.Encode("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
+        byte[] command = IdempotentCommand.Encode("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
         Assert.Null(KvCommand.CheckRequest(command));
 
         Assert.Equal(Apply(command).Revision, Apply(command).Revision);
@@ -275,7 +277,7 @@ public sealed class LockTests
         KvOperations operations = new();
         operations.Delete(new DeleteRangeCommand(Bytes.Range("r", "s")));
         operations.Put(new PutCommand("after"u8, "1"u8));
-        byte[] command = OnceCommand.Encode("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
+        byte[] command = IdempotentCommand.Encode("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
 
         KvResult first = Apply(command);
         KvResult again = Apply(command);
@@ -290,11 +292,11 @@ public sealed class LockTests
         byte[] put = PutCommand.Encode("k"u8, "1"u8);
         ReadOnlyMemory<byte> fenced = FencedCommand.Encode("job", 1, put);
 
-        Assert.Null(KvCommand.CheckRequest(OnceCommand.Encode("x", fenced.Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(FencedCommand.Encode("job", 1, OnceCommand.Encode("x", put).Span).Span));
+        Assert.Null(KvCommand.CheckRequest(IdempotentCommand.Encode("x", fenced.Span).Span));
+        Assert.NotNull(KvCommand.CheckRequest(FencedCommand.Encode("job", 1, IdempotentCommand.Encode("x", put).Span).Span));
         Assert.NotNull(KvCommand.CheckRequest(FencedCommand.Encode("job", 1, fenced.Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(OnceCommand.Encode("x", new ExpireLeasesCommand(1).Encode().Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(OnceCommand.Encode("x", []).Span));
+        Assert.NotNull(KvCommand.CheckRequest(IdempotentCommand.Encode("x", new ExpireLeasesCommand(1).Encode().Span).Span));
+        Assert.NotNull(KvCommand.CheckRequest(IdempotentCommand.Encode("x", []).Span));
     }
 
     [Fact]
@@ -302,7 +304,7 @@ public sealed class LockTests
     {
         Acquire("a");
         Acquire("b");
-        Apply(OnceCommand.Encode("x", PutCommand.Encode("k"u8, "1"u8)).Span);
+        Apply(IdempotentCommand.Encode("x", PutCommand.Encode("k"u8, "1"u8)).Span);
         string hash = _store.Current.Hash;
         Reload();
 

@@ -1,5 +1,8 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Leases;
 
@@ -71,13 +74,13 @@ public sealed class MixedCommandsTests
 
         command = kind switch
         {
-            2 or 3 => OnceCommand.Encode("o" + _random.Next(12), command).ToArray(),
-            4 => OnceCommand.Encode(new SessionKey(Math.Abs(Lease()), _random.Next(4, 12)).ToString(), command, _random.Next(4)).ToArray(),
+            2 or 3 => IdempotentCommand.Encode("o" + _random.Next(12), command).ToArray(),
+            4 => IdempotentCommand.Encode(new SessionKey(Math.Abs(Lease()), _random.Next(4, 12)).ToString(), command, _random.Next(4)).ToArray(),
             _ => command,
         };
 
         // Most of them are from somebody who exists.
-        return _random.Next(3) == 0 ? command : ActingCommand.Encode(_random.Next(1, 6), command).ToArray();
+        return _random.Next(3) == 0 ? command : AuthorizedCommand.Encode(_random.Next(1, 6), command).ToArray();
     }
 
     /// <summary>Changes users and roles, which decides who may do the rest.</summary>
@@ -87,7 +90,7 @@ public sealed class MixedCommandsTests
         AuthRecord record = Coin()
             ? new AuthRole("r" + _random.Next(3),
                 [new KeyPermission(Support.Bytes.Range("k" + _random.Next(8), Coin() ? null : "k8"), (KeyAccess)_random.Next(1, 4))],
-                (AdminRights)_random.Next(8))
+                (AdminPermissions)_random.Next(8))
             : new AuthAccount("u" + _random.Next(2, 6), IsToken: false, Number: 0, "", 0, 0, [Coin() ? "r" + _random.Next(3) : AuthRole.Root]);
         record = record is AuthAccount account ? account with { Number = account.Name[1] - '0' } : record;
         return new AuthChange(rules.Revision - (_random.Next(5) == 0 ? 1 : 0), _random.Next(4) > 0)

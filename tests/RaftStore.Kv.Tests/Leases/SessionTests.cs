@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 
@@ -34,9 +35,9 @@ public sealed class SessionTests
             Put(session, sequence);
         }
 
-        _timeMs += OnceCommand.RememberedMs / 2;
+        _timeMs += IdempotentCommand.RememberedMs / 2;
         Apply(new RenewLeasesCommand([session]).Encode());
-        _timeMs += OnceCommand.RememberedMs / 2;
+        _timeMs += IdempotentCommand.RememberedMs / 2;
 
         for (int sequence = 15; sequence <= 20; sequence++)
         {
@@ -47,11 +48,11 @@ public sealed class SessionTests
     [Fact]
     public void Key_LongResult_IsRememberedAsAppliedOnly()
     {
-        Apply(PutCommand.Encode("k"u8, new byte[OnceCommand.ResultBytesMax]));
+        Apply(PutCommand.Encode("k"u8, new byte[IdempotentCommand.MaxResultBytes]));
         ReadOnlyMemory<byte> put = PutCommand.Encode("k"u8, "new"u8, wantsPrevious: true);
 
-        Assert.Equal(OnceCommand.ResultBytesMax, Apply(OnceCommand.Encode("once", put.Span)).Previous!.Value.Value.Length);
-        Assert.Equal(KvStatus.ResultForgotten, Apply(OnceCommand.Encode("once", put.Span)).Status);
+        Assert.Equal(IdempotentCommand.MaxResultBytes, Apply(IdempotentCommand.Encode("once", put.Span)).Previous!.Value.Value.Length);
+        Assert.Equal(KvStatus.ResultForgotten, Apply(IdempotentCommand.Encode("once", put.Span)).Status);
         Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
         Assert.Equal(2, item.Version);
     }
@@ -81,12 +82,12 @@ public sealed class SessionTests
         Apply(new ExpireLeasesCommand(1).Encode());
         for (int i = 1; i <= 3; i++)
         {
-            _timeMs += OnceCommand.RememberedMs - 1;
+            _timeMs += IdempotentCommand.RememberedMs - 1;
             Apply(new ExpireLeasesCommand(1).Encode());
             Assert.Equal(KvStatus.Done, Put(session, i).Status);
         }
 
-        _timeMs += OnceCommand.RememberedMs;
+        _timeMs += IdempotentCommand.RememberedMs;
         Apply(new ExpireLeasesCommand(1).Encode());
 
         Assert.Equal(KvStatus.SessionExpired, Put(session, 4).Status);
@@ -107,30 +108,30 @@ public sealed class SessionTests
     [InlineData("5.2", 3)]
     [InlineData("free", 1)]
     public void Acknowledgement_NotBelowItsOwnKey_IsMalformed(string key, long acknowledged) =>
-        Assert.NotNull(KvCommand.CheckRequest(OnceCommand.Encode(key, PutCommand.Encode("k"u8, "1"u8), acknowledged).Span));
+        Assert.NotNull(KvCommand.CheckRequest(IdempotentCommand.Encode(key, PutCommand.Encode("k"u8, "1"u8), acknowledged).Span));
 
     [Fact]
     public void Table_Full_RefusesNewKeysAndForgetsNothing()
     {
-        byte[] put = PutCommand.Encode("k"u8, new byte[OnceCommand.ResultBytesMax - 1000], wantsPrevious: true);
+        byte[] put = PutCommand.Encode("k"u8, new byte[IdempotentCommand.MaxResultBytes - 1000], wantsPrevious: true);
         Apply(put);
         int taken = 0;
-        while (Apply(OnceCommand.Encode("key" + taken, put)) is { Status: KvStatus.Done })
+        while (Apply(IdempotentCommand.Encode("key" + taken, put)) is { Status: KvStatus.Done })
         {
             taken++;
         }
 
         Assert.InRange(taken, 16_000, 18_000);
-        Assert.Equal(KvStatus.TooManyKeys, Apply(OnceCommand.Encode("another", put)).Status);
-        Assert.Equal(2, Apply(OnceCommand.Encode("key0", put)).Version);
-        _timeMs += OnceCommand.RememberedMs;
-        Assert.Equal(KvStatus.Done, Apply(OnceCommand.Encode("another", put)).Status);
+        Assert.Equal(KvStatus.TooManyKeys, Apply(IdempotentCommand.Encode("another", put)).Status);
+        Assert.Equal(2, Apply(IdempotentCommand.Encode("key0", put)).Version);
+        _timeMs += IdempotentCommand.RememberedMs;
+        Assert.Equal(KvStatus.Done, Apply(IdempotentCommand.Encode("another", put)).Status);
     }
 
-    private long Open() => Apply(new GrantLeaseCommand(0, OnceCommand.RememberedMs).Encode()).Lease!.Value.Id;
+    private long Open() => Apply(new GrantLeaseCommand(0, IdempotentCommand.RememberedMs).Encode()).Lease!.Value.Id;
 
     private KvResult Put(long session, long sequence, long acknowledged = 0) =>
-        Apply(OnceCommand.Encode(new SessionKey(session, sequence).ToString(), PutCommand.Encode("k"u8, "1"u8), acknowledged));
+        Apply(IdempotentCommand.Encode(new SessionKey(session, sequence).ToString(), PutCommand.Encode("k"u8, "1"u8), acknowledged));
 
     private KvResult Apply(ReadOnlyMemory<byte> command)
     {

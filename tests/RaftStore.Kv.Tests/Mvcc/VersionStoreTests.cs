@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.Tests.Mvcc;
 

@@ -1,5 +1,7 @@
 using CsCheck;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 
@@ -33,8 +35,8 @@ public sealed class ApplyProperties
     {
         // Values of the largest size are slow to write. So they lie between the keys that the transactions use, and are only put back when they are gone.
         string[] keys = ["a", "b", "b+", "b++", "c", "d"];
-        byte[][] puts = [.. keys.Select(key => PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? KvCommand.ValueBytesMax : 0]))];
-        KvLimits limits = new() { ValueBytesMax = KvCommand.ValueBytesMax, HistoryAgeMs = 0, HistoryRevisionsMin = 0 };
+        byte[][] puts = [.. keys.Select(key => PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? KvCommand.MaxValueBytes : 0]))];
+        KvLimits limits = new() { MaxValueBytes = KvCommand.MaxValueBytes, HistoryAgeMs = 0, MinHistoryRevisions = 0 };
         CommandGenerators commands = new(Gen.OneOf("a", "b", "c", "d").Select(Bytes.Of), Gen.Const(Array.Empty<byte>()));
         foreach (RulesVersion rules in Enum.GetValues<RulesVersion>().Distinct())
         {
@@ -48,7 +50,7 @@ public sealed class ApplyProperties
                         new Step(put).ApplyTo(store);
                     }
 
-                    KvResult result = new Step(OnceCommand.Encode("key", transaction).ToArray(), OnceCommand.RememberedMs).ApplyTo(store);
+                    KvResult result = new Step(IdempotentCommand.Encode("key", transaction).ToArray(), IdempotentCommand.RememberedMs).ApplyTo(store);
                     Assert.True(rules == RulesVersion.V1 || result.EncodedBytes <= KvResult.MaxBytes, $"the result has {result.EncodedBytes} bytes");
                 },
                 iter: rules == RulesVersion.V1 ? 5 : 80, threads: 1, print: Convert.ToHexString);
@@ -107,7 +109,7 @@ public sealed class ApplyProperties
     }
 
     /// <summary>Judges by the two states alone, so it needs to know no command.</summary>
-    private static void AssertPermitted(AccountRights rights, KvView before, KvView after, KvResult result)
+    private static void AssertPermitted(AccountPermissions rights, KvView before, KvView after, KvResult result)
     {
         IEnumerable<KvItem> written = after.ItemsAt(after.Revision).Where(item => item.ModRevision > before.Revision);
         IEnumerable<KvItem> deleted = before.ItemsAt(before.Revision).Where(item => !after.TryGet(item.Key.Span, after.Revision, out _));
@@ -128,7 +130,7 @@ public sealed class ApplyProperties
         AssertReadable(rights, result);
     }
 
-    private static void AssertReadable(AccountRights rights, KvResult result)
+    private static void AssertReadable(AccountPermissions rights, KvResult result)
     {
         if (result.Previous is { } item)
         {
@@ -140,13 +142,13 @@ public sealed class ApplyProperties
         Assert.All(result.Parts, part => AssertReadable(rights, part));
     }
 
-    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out ActingCommand acting) ? acting.Account : 0;
+    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out AuthorizedCommand acting) ? acting.Account : 0;
 
     private static byte[] KindsIn(ReadOnlySpan<byte> command) => command switch
     {
         [] => [],
-        _ when CommandLayout.TryRead(command, out ActingCommand acting) => [command[0], .. KindsIn(acting.Inner)],
-        _ when CommandLayout.TryRead(command, out OnceCommand once) => [command[0], .. KindsIn(once.Inner)],
+        _ when CommandLayout.TryRead(command, out AuthorizedCommand acting) => [command[0], .. KindsIn(acting.Inner)],
+        _ when CommandLayout.TryRead(command, out IdempotentCommand once) => [command[0], .. KindsIn(once.Inner)],
         _ => [command[0]],
     };
 }

@@ -1,7 +1,10 @@
 using System.Buffers.Binary;
 using CsCheck;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Properties;
 
@@ -18,9 +21,9 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     private static readonly Gen<long> Number = Gen.Frequency((3, Gen.Long[1, 6]), (1, Extreme));
     private static readonly Gen<long> Positive = Gen.Frequency((3, Gen.Long[1, 4]), (1, Gen.OneOf(int.MaxValue, long.MaxValue - 1, long.MaxValue)));
     private static readonly Gen<long> Optional = Gen.Frequency((8, Gen.Const(0L)), (1, Number));
-    private static readonly Gen<long> Ttl = Gen.OneOf(KvLease.TtlMsMin, OnceCommand.RememberedMs, KvLease.TtlMsMax);
-    private static readonly Gen<string> Lock = Gen.Frequency((6, "a"), (2, "b"), (1, new string('é', LockClaim.TextBytesMax / 2)));
-    private static readonly Gen<string> Name = Gen.OneOf("a", "b", AuthRole.Root, new string('z', AuthRecord.NameLengthMax));
+    private static readonly Gen<long> Ttl = Gen.OneOf(KvLease.MinTtlMs, IdempotentCommand.RememberedMs, KvLease.MaxTtlMs);
+    private static readonly Gen<string> Lock = Gen.Frequency((6, "a"), (2, "b"), (1, new string('é', LockClaim.MaxTextBytes / 2)));
+    private static readonly Gen<string> Name = Gen.OneOf("a", "b", AuthRole.Root, new string('z', AuthRecord.MaxNameLength));
 
     /// <summary>Ids that clients choose, and those that the store chooses in the first entries.</summary>
     private static readonly Gen<long> LeaseId = Gen.Frequency(
@@ -39,8 +42,8 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     internal static CommandGenerators Small { get; } = new(
         Gen.Frequency(
             (6, Bytes.Of("a")), (3, Bytes.Of("a\0")), (6, Bytes.Of("b")), (3, Bytes.Of("c")), (1, [0]),
-            (1, [.. Enumerable.Repeat(byte.MaxValue, KvCommand.KeyBytesMax)])),
-        Gen.Frequency((4, []), (4, Bytes.Of("x")), (4, Bytes.Of("y")), (1, new byte[OnceCommand.ResultBytesMax])));
+            (1, [.. Enumerable.Repeat(byte.MaxValue, KvCommand.MaxKeyBytes)])),
+        Gen.Frequency((4, []), (4, Bytes.Of("x")), (4, Bytes.Of("y")), (1, new byte[IdempotentCommand.MaxResultBytes])));
 
     /// <summary>Turns permissions on. Root has all; account 3 has the prefix a, 4 has b, 5 may only write, and 6 may only read.</summary>
     internal static byte[] EnableAuth { get; } = Encode(new AuthChange(0, IsEnabled: true)
@@ -64,7 +67,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     internal Gen<byte[]> Coordination => Gen.Frequency(
         (4, Put(Condition)),
         (2, Gen.Select(LeaseId, Ttl, Gen.Bool, (id, ttlMs, isSession) => Encode(new GrantLeaseCommand(id, ttlMs, isSession)))),
-        (1, Gen.Frequency((20, LeaseId.Array[1, 3]), (1, LeaseId.Array[RenewLeasesCommand.CountMax])).Select(ids => Encode(new RenewLeasesCommand(ids)))),
+        (1, Gen.Frequency((20, LeaseId.Array[1, 3]), (1, LeaseId.Array[RenewLeasesCommand.MaxCount])).Select(ids => Encode(new RenewLeasesCommand(ids)))),
         (1, LeaseId.Select(id => Encode(new RevokeLeaseCommand(id)))),
         (3, Gen.Select(Lock, Gen.OneOf(Lock, Gen.Const("")), Ttl, Positive, Gen.Bool, Gen.Int[0, 5],
             (name, owner, ttlMs, ticket, waits, exists) => Encode(new AcquireLockCommand(name, owner, ttlMs, ticket, waits, exists == 5)))),
@@ -74,13 +77,13 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     /// <summary>Transactions that write, and then read a few times or as often as they may.</summary>
     internal Gen<byte[]> Batch => Gen.Select(
         Gen.Frequency((2, Put(NoCondition)), (12, Delete(NoCondition)), (1, DeleteRange)).Array[0, 6],
-        Repeat(Read, Gen.OneOf(1, 2, KvTransaction.OperationsMax - 6)),
+        Repeat(Read, Gen.OneOf(1, 2, KvTransaction.MaxOperations - 6)),
         (writes, reads) => EncodeTransaction([], [writes, reads], [])).Where(command => KvCommand.Check(command) is null);
 
     private Gen<byte[]> WellFormed => Gen.Frequency(
         (30, Guarded(Gen.Frequency((8, Coordination), (1, Delete(Condition)), (1, DeleteRange), (3, Transaction(depth: 2)), (1, Administration)))),
         (1, Read),
-        (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.WorkMax), (term, work) => Encode(new ExpireLeasesCommand(term, work)))),
+        (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.MaxWork), (term, work) => Encode(new ExpireLeasesCommand(term, work)))),
         (1, Gen.Const(Encode(new UpgradeRulesCommand(RulesVersion.Latest)))));
 
     private Gen<KeyRange> Range => Gen.OneOf(
@@ -110,7 +113,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             range.Start, isRange || range.Start.IsEmpty ? range : null, target, how, number, target == KvCompareTarget.Value ? operand : []));
 
     private Gen<AuthRecord> Record => Gen.OneOf(
-        Gen.Select(Name, Gen.Select(Range, Gen.Int[1, 3], (keys, access) => new KeyPermission(keys, (KeyAccess)access)).Array[0, 3], Gen.Enum<AdminRights>(),
+        Gen.Select(Name, Gen.Select(Range, Gen.Int[1, 3], (keys, access) => new KeyPermission(keys, (KeyAccess)access)).Array[0, 3], Gen.Enum<AdminPermissions>(),
             AuthRecord (name, permissions, admin) => new AuthRole(name, permissions, admin)),
         Gen.Select(Name, Gen.Bool, Positive.Array[3], Name, Name.Array[0, 2],
             AuthRecord (name, isToken, numbers, secret, roles) => new AuthAccount(name, isToken, numbers[0], secret, numbers[1], numbers[2], roles)));
@@ -132,13 +135,13 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     internal static Gen<byte[]> Guarded(Gen<byte[]> request)
     {
         Gen<string> keys = Gen.Frequency(
-            (1, Name.Where(OnceCommand.IsKey)), (3, Gen.Select(LeaseId, Positive, (session, sequence) => new SessionKey(session, sequence).ToString())));
+            (1, Name.Where(IdempotentCommand.IsKey)), (3, Gen.Select(LeaseId, Positive, (session, sequence) => new SessionKey(session, sequence).ToString())));
         Gen<long> accounts = Gen.Frequency((5, Gen.Const(Root)), (4, Gen.Const(3L)), (4, Gen.Long[1, 7]), (1, Positive));
         Gen<byte[]> fenced = Gen.Frequency(
             (12, request), (1, Gen.Select(request, Lock, Positive, (inner, name, token) => FencedCommand.Encode(name, token, inner).ToArray())));
         Gen<byte[]> once = Gen.Frequency((3, fenced), (1, Gen.Select(fenced, keys, Gen.Bool,
-            (inner, key, acknowledges) => OnceCommand.Encode(key, inner, acknowledges ? (SessionKey.Parse(key)?.Sequence ?? 1) - 1 : 0).ToArray())));
-        return Gen.Frequency((1, once), (6, Gen.Select(once, accounts, (inner, account) => ActingCommand.Encode(account, inner).ToArray())));
+            (inner, key, acknowledges) => IdempotentCommand.Encode(key, inner, acknowledges ? (SessionKey.Parse(key)?.Sequence ?? 1) - 1 : 0).ToArray())));
+        return Gen.Frequency((1, once), (6, Gen.Select(once, accounts, (inner, account) => AuthorizedCommand.Encode(account, inner).ToArray())));
     }
 
     /// <summary>Transactions that nest up to this depth. An operation may be repeated, up to the limits.</summary>
@@ -147,7 +150,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         Gen<byte[][]> run = Gen.Frequency(
             (2, Put(NoCondition).Array[1]),
             (2, Gen.OneOf(Delete(NoCondition), DeleteRange).Array[1]),
-            (3, Repeat(Read, Gen.Frequency((4, 1), (2, 2), (1, KvTransaction.OperationsMax - 8)))),
+            (3, Repeat(Read, Gen.Frequency((4, 1), (2, 2), (1, KvTransaction.MaxOperations - 8)))),
             (1, depth == 0 ? Read.Array[1] : Repeat(Transaction(depth - 1), Gen.OneOf(1, 3))));
         return Gen.Select(Gen.OneOf(Compare.Array[0], Compare.Array[0, 2]), run.Array[0, 3], run.Array[0, 1], EncodeTransaction)
             .Where(command => KvCommand.Check(command) is null);
@@ -165,7 +168,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
 
     private static AuthRecord[] UserWithRole(long number, string prefix, KeyAccess access) =>
     [
-        new AuthRole($"role{number}", [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)], AdminRights.None),
+        new AuthRole($"role{number}", [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)], AdminPermissions.None),
         new AuthAccount($"user{number}", IsToken: false, number, "", 0, 0, [$"role{number}"]),
     ];
 

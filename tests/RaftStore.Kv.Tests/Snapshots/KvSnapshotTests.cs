@@ -2,6 +2,9 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using System.Text;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tests.Support;
 using static RaftStore.Kv.Tests.Support.SnapshotBytes;
@@ -225,7 +228,7 @@ public sealed class KvSnapshotTests
     [Fact]
     public void Store_LoadedWithHistoryBehind_DropsAtSamePace()
     {
-        KvStore straight = Bytes.Store(new KvLimits { HistoryAgeMs = 1_000, HistoryRevisionsMin = 0 });
+        KvStore straight = Bytes.Store(new KvLimits { HistoryAgeMs = 1_000, MinHistoryRevisions = 0 });
         List<KvStore> loaded = [];
         for (int index = 1; index <= 120; index++)
         {
@@ -275,7 +278,7 @@ public sealed class KvSnapshotTests
     [Fact]
     public void WriteSnapshot_LargeValues_UsesSmallBuffers()
     {
-        KvStore store = Bytes.Store(new KvLimits { ValueBytesMax = KvCommand.ValueBytesMax });
+        KvStore store = Bytes.Store(new KvLimits { MaxValueBytes = KvCommand.MaxValueBytes });
         store.Apply(1, 0, PutCommand.Encode("large"u8, new byte[1 << 20]));
         store.Apply(2, 0, PutCommand.Encode("larger"u8, new byte[3 << 20]));
         store.Publish();
@@ -320,12 +323,12 @@ public sealed class KvSnapshotTests
         return loader.Check();
     }
 
-    private static KvLimits BriefHistory => new() { HistoryAgeMs = 700, HistoryRevisionsMin = 10, QuotaBytes = 800_000, HistoryPercent = 1 };
+    private static KvLimits BriefHistory => new() { HistoryAgeMs = 700, MinHistoryRevisions = 10, QuotaBytes = 800_000, HistoryPercent = 1 };
 
     private static KvStore SmallStore()
     {
         // A key with history, a deleted one, a recreated one, and a compacted revision above zero.
-        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 100, HistoryRevisionsMin = 1 });
+        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 100, MinHistoryRevisions = 1 });
         byte[][] log =
         [
             PutCommand.Encode("a"u8, "1"u8), PutCommand.Encode("a"u8, "2"u8), PutCommand.Encode("b"u8, []), DeleteCommand.Encode("b"u8),

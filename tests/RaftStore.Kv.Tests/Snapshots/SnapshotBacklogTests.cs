@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Support;
 using static RaftStore.Kv.Tests.Support.SnapshotBytes;
 
@@ -12,7 +13,7 @@ public sealed class SnapshotBacklogTests
     public void Store_LoadedDuringBacklog_ContinuesUnchanged(int seed)
     {
         const int Entries = 160;
-        RandomCommands commands = new(seed, keys: 6) { CompactOneIn = 25, PauseMsMax = 0 };
+        RandomCommands commands = new(seed, keys: 6) { CompactOneIn = 25, MaxPauseMs = 0 };
         KvStore straight = new();
         List<KvStore> loaded = [];
         int withBacklog = 0;

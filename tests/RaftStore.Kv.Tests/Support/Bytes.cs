@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tests.Support;
@@ -30,9 +31,9 @@ internal static class Bytes
 
     internal static bool HasBacklog(this KvStore store) => store.HistoryWait == HistoryWait.Entries;
 
-    internal static byte[] Random(Random random, int lengthMin, int lengthMax)
+    internal static byte[] Random(Random random, int minLength, int maxLength)
     {
-        byte[] bytes = new byte[random.Next(lengthMin, lengthMax + 1)];
+        byte[] bytes = new byte[random.Next(minLength, maxLength + 1)];
         random.NextBytes(bytes);
         return bytes;
     }

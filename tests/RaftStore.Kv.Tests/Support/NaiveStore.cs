@@ -1,3 +1,5 @@
+using RaftStore.Kv.Commands;
+
 namespace RaftStore.Kv.Tests.Support;
 
 /// <summary>The required behaviour of a store in the slowest and simplest way: a list keeps every version ever created, and each request computes from the
@@ -31,7 +33,7 @@ internal sealed class NaiveStore(KvLimits limits)
     internal HistoryWait HistoryWait =>
         _all.Find(version => version.ModRevision > DroppedRevision) is not { } oldest ? HistoryWait.Nothing
         : MayDrop(oldest) ? HistoryWait.Entries
-        : Revision - oldest.ModRevision >= limits.HistoryRevisionsMin ? HistoryWait.Time
+        : Revision - oldest.ModRevision >= limits.MinHistoryRevisions ? HistoryWait.Time
         : HistoryWait.Nothing;
 
     internal long HistoryBytes =>
@@ -61,7 +63,7 @@ internal sealed class NaiveStore(KvLimits limits)
     internal KvStatus Put(byte[] key, byte[] value, KvCondition condition)
     {
         NaiveVersion? live = LiveAt(key, Revision);
-        if (key.Length > limits.KeyBytesMax || value.Length > limits.ValueBytesMax)
+        if (key.Length > limits.MaxKeyBytes || value.Length > limits.MaxValueBytes)
         {
             return KvStatus.TooLarge;
         }
@@ -187,9 +189,9 @@ internal sealed class NaiveStore(KvLimits limits)
 
     private bool MayDrop(NaiveVersion oldest)
     {
-        bool enoughAfterIt = Revision - oldest.ModRevision >= limits.HistoryRevisionsMin;
+        bool enoughAfterIt = Revision - oldest.ModRevision >= limits.MinHistoryRevisions;
         bool tooOld = ClusterTimeMs - oldest.ClusterTimeMs >= limits.HistoryAgeMs;
-        return oldest.ModRevision <= CompactedRevision || (enoughAfterIt && (tooOld || HistoryBytes > limits.HistoryBytesMax));
+        return oldest.ModRevision <= CompactedRevision || (enoughAfterIt && (tooOld || HistoryBytes > limits.MaxHistoryBytes));
     }
 
     private static bool IsInside(KeyRange range, byte[] key) =>

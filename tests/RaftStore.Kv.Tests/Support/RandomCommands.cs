@@ -1,3 +1,5 @@
+using RaftStore.Kv.Commands;
+
 namespace RaftStore.Kv.Tests.Support;
 
 /// <summary>A random stream of log entries of every kind over few keys, so that keys are often rewritten, deleted and recreated.</summary>
@@ -12,7 +14,7 @@ internal sealed class RandomCommands(int seed, int keys = 24)
     internal int TransactOneIn { get; init; }
 
     /// <summary>Maximum cluster time between two entries, in milliseconds.</summary>
-    internal int PauseMsMax { get; init; } = 39;
+    internal int MaxPauseMs { get; init; } = 39;
 
     /// <summary>Cluster time of the last entry.</summary>
     internal long ClusterTimeMs { get; private set; }
@@ -20,7 +22,7 @@ internal sealed class RandomCommands(int seed, int keys = 24)
     /// <summary>The next entry's command, and its equivalent for the naive store.</summary>
     internal byte[] Next(long revision, out Func<NaiveStore, KvStatus> naive)
     {
-        ClusterTimeMs += _random.Next(0, PauseMsMax + 1);
+        ClusterTimeMs += _random.Next(0, MaxPauseMs + 1);
         if (CompactOneIn > 0 && _random.Next(CompactOneIn) == 0)
         {
             long target = Math.Max(0, revision + 3 - _random.Next(40));

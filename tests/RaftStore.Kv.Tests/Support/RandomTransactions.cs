@@ -1,3 +1,6 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Transactions;
+
 namespace RaftStore.Kv.Tests.Support;
 
 /// <summary>A transaction with its equivalent for the naive store.</summary>

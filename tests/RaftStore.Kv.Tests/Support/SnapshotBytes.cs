@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftStore.Kv.Snapshots;
 
 namespace RaftStore.Kv.Tests.Support;
 

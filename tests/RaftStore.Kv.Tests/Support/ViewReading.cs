@@ -1,4 +1,7 @@
 using System.Buffers;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv;
 

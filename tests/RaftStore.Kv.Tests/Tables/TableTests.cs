@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 

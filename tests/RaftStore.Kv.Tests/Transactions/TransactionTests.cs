@@ -1,5 +1,7 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Transactions;
 
@@ -13,7 +15,7 @@ public sealed class TransactionTests
     public void Operations_ManyThatRepeatTheirKeys_AreAppliedInOrder()
     {
         Random random = new(31);
-        KvStore store = Bytes.Store(new KvLimits { HistoryPercent = 0, HistoryRevisionsMin = 0 });
+        KvStore store = Bytes.Store(new KvLimits { HistoryPercent = 0, MinHistoryRevisions = 0 });
         Step.UpgradeTo(RulesVersion.Latest).ApplyTo(store);
         SortedDictionary<int, long> versions = [];
         for (int round = 0; round < 300; round++)
@@ -343,15 +345,15 @@ public sealed class TransactionTests
     [Fact]
     public void Reads_OfTooManyKeys_AreRefusedBeforeAnythingChanges()
     {
-        for (int i = 0; i < KvCommand.RangeKeysMax; i++)
+        for (int i = 0; i < KvCommand.MaxRangeKeys; i++)
         {
             _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), default));
         }
 
         _store.Publish();
 
-        Assert.Equal(KvCommand.RangeKeysMax, Do(ReadingAll(times: 1)).Parts[0].Parts.Count);
-        Assert.Equal((KvStatus.RangeTooLarge, 1L + KvCommand.RangeKeysMax), (Do(ReadingAll(times: 2)).Status, _store.Current.Revision));
+        Assert.Equal(KvCommand.MaxRangeKeys, Do(ReadingAll(times: 1)).Parts[0].Parts.Count);
+        Assert.Equal((KvStatus.RangeTooLarge, 1L + KvCommand.MaxRangeKeys), (Do(ReadingAll(times: 2)).Status, _store.Current.Revision));
         Assert.Equal(KvStatus.RangeTooLarge, _store.Current.Read(ReadingAll(times: 2)).Status);
     }
 

@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Cluster;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Forwarding;
@@ -97,7 +97,7 @@ public sealed class FrameDecoderTests
     [Fact]
     public void TryDecode_ClusterStatus_RoundTrips()
     {
-        ClusterStatusAnswer answer = Assert.IsType<ClusterStatusAnswer>(Decode(FrameSamples.Frames().Last()));
+        ClusterStatusReply answer = Assert.IsType<ClusterStatusReply>(Decode(FrameSamples.Frames().Last()));
 
         ClusterMemberView member = Assert.Single(answer.View!.Members);
         Assert.Equal(new ClusterMemberView(FrameSamples.Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7)), member);
@@ -252,7 +252,7 @@ public sealed class FrameDecoderTests
     [InlineData(new byte[] { 0, 0, 0 }, -1)]
     [InlineData(new byte[] { 15, 0, 0, 0 }, -1)]
     [InlineData(new byte[] { 16, 0, 0, 0 }, 16)]
-    [InlineData(new byte[] { 0, 0, 2, 1 }, PeerFrames.LengthBytesMax)]
+    [InlineData(new byte[] { 0, 0, 2, 1 }, PeerFrames.MaxLengthBytes)]
     [InlineData(new byte[] { 1, 0, 2, 1 }, -1)]
     [InlineData(new byte[] { 255, 255, 255, 255 }, -1)]
     public void PeekLengthBytes_OutOfRange_IsRefused(byte[] start, int expected) => Assert.Equal(expected, PeerFrames.PeekLengthBytes(start));

@@ -1,3 +1,4 @@
+using RaftStore.Node.Corruption;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 

@@ -1,4 +1,5 @@
 using RaftStore.Node.Codec;
+using RaftStore.Node.Corruption;
 using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests.Divergence;

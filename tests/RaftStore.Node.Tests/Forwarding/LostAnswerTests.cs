@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Harness;
 

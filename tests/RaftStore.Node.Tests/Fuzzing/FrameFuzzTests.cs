@@ -1,5 +1,5 @@
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Formation;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Raft;
 using RaftStore.Raft.Tests.Fuzzing;
@@ -29,11 +29,11 @@ public sealed class FrameFuzzTests
     [Fact]
     public void FormationMessages_AnyBytes_AreDecodedOrRefused()
     {
-        FormationProtocol protocol = new("n1", FrameSamples.Members, null, () => 7);
+        BootstrapProtocol protocol = new("n1", FrameSamples.Members, null, () => 7);
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             12,
-            [FormationCodec.Encode(protocol.StatusFor("n2"))],
-            bytes => FormationCodec.TryDecode(bytes, out string? error) is null ? error! : "decoded").Run();
+            [BootstrapCodec.Encode(protocol.StatusFor("n2"))],
+            bytes => BootstrapCodec.TryDecode(bytes, out string? error) is null ? error! : "decoded").Run();
 
         Assert.True(places.Count >= 3, string.Join('\n', places));
     }

@@ -1,9 +1,11 @@
 using System.Globalization;
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Node.Tests.Fuzzing;

@@ -1,5 +1,6 @@
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Tests.Handshakes;
 
@@ -19,9 +20,9 @@ public sealed class HandshakeRulesTests
     [InlineData(PeerChannel.Snapshot)]
     public void Hello_ToTheRightMember_IsAccepted(PeerChannel channel)
     {
-        PeerHello hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, channel);
+        HandshakeRequest hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, channel);
 
-        PeerWelcome welcome = HandshakeRules.Judge(hello, Two, Members);
+        HandshakeResponse welcome = HandshakeRules.Judge(hello, Two, Members);
 
         Assert.Equal(HelloRefusal.None, welcome.Refusal);
         Assert.Equal(1u, welcome.Version);
@@ -50,9 +51,9 @@ public sealed class HandshakeRulesTests
     [MemberData(nameof(Misfits))]
     public void Hello_Wrong_IsRefusedWithReason(string refusal, string misfit)
     {
-        PeerHello hello = Spoil(HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
+        HandshakeRequest hello = Spoil(HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
 
-        PeerWelcome welcome = HandshakeRules.Judge(hello, Two, Members);
+        HandshakeResponse welcome = HandshakeRules.Judge(hello, Two, Members);
 
         Assert.Equal(refusal, welcome.Refusal.ToString());
         Assert.NotEmpty(welcome.Reason);
@@ -65,7 +66,7 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Hello_OfANewMemberNotKnownYet_IsAccepted()
     {
-        PeerHello hello = HandshakeRules.MakeHello(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
+        HandshakeRequest hello = HandshakeRules.MakeHello(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
             PeerChannel.Control);
 
         HandshakeRules.CheckWelcome(HandshakeRules.Judge(hello, Two, Members), hello);
@@ -76,7 +77,7 @@ public sealed class HandshakeRulesTests
     public void Hello_OfARemovedMember_IsRefusedAsRemoved()
     {
         Configuration without = new([.. Members.Voters.Take(2)], [], [], new NodeId(4));
-        PeerHello hello = HandshakeRules.MakeHello(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
+        HandshakeRequest hello = HandshakeRules.MakeHello(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
             PeerChannel.Control);
 
         Assert.Equal(HelloRefusal.Removed, HandshakeRules.Judge(hello, Two, without).Refusal);
@@ -85,7 +86,7 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Hello_OfAMemberWhileForming_IsAskedToRetry()
     {
-        PeerHello hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
+        HandshakeRequest hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
 
         Assert.Equal(HelloRefusal.Forming, HandshakeRules.Judge(hello, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null).Refusal);
     }
@@ -94,7 +95,7 @@ public sealed class HandshakeRulesTests
     public void Hello_OfAFounder_IsAcceptedBeforeAndAfterFormation()
     {
         PeerIdentity founder = One with { Cluster = ClusterId.None, Id = NodeId.None };
-        PeerHello hello = HandshakeRules.MakeFormationHello(founder, "n2");
+        HandshakeRequest hello = HandshakeRules.MakeFormationHello(founder, "n2");
 
         HandshakeRules.CheckWelcome(HandshakeRules.Judge(hello, Two, members: null), hello);
         HandshakeRules.CheckWelcome(HandshakeRules.Judge(hello, Two, Members), hello);
@@ -103,15 +104,15 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Versions_NeighbouringReleases_UseTheLowerOne()
     {
-        PeerHello newer = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Control) with
+        HandshakeRequest newer = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Control) with
         {
-            VersionMax = HandshakeRules.VersionMax + 1,
-            VersionMin = HandshakeRules.VersionMax,
+            MaxVersion = HandshakeRules.MaxVersion + 1,
+            MinVersion = HandshakeRules.MaxVersion,
         };
 
-        PeerWelcome welcome = HandshakeRules.Judge(newer, Two, Members);
+        HandshakeResponse welcome = HandshakeRules.Judge(newer, Two, Members);
 
-        Assert.Equal(HandshakeRules.VersionMax, welcome.Version);
+        Assert.Equal(HandshakeRules.MaxVersion, welcome.Version);
         HandshakeRules.CheckWelcome(welcome, newer);
     }
 
@@ -122,20 +123,20 @@ public sealed class HandshakeRulesTests
     [InlineData("version")]
     public void Welcome_FromAnotherNode_IsRefused(string misfit)
     {
-        PeerHello hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
-        PeerWelcome welcome = HandshakeRules.Judge(hello, Two, Members);
-        PeerWelcome other = misfit switch
+        HandshakeRequest hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
+        HandshakeResponse welcome = HandshakeRules.Judge(hello, Two, Members);
+        HandshakeResponse other = misfit switch
         {
             "name" => welcome with { Name = "n3" },
             "id" => welcome with { NodeId = 3 },
             "cluster" => welcome with { ClusterId = 78 },
-            _ => welcome with { Version = HandshakeRules.VersionMax + 1 },
+            _ => welcome with { Version = HandshakeRules.MaxVersion + 1 },
         };
 
         Assert.Throws<HandshakeException>(() => HandshakeRules.CheckWelcome(other, hello));
     }
 
-    private static PeerHello Spoil(PeerHello hello, string misfit) => misfit switch
+    private static HandshakeRequest Spoil(HandshakeRequest hello, string misfit) => misfit switch
     {
         "cluster" => hello with { ClusterId = hello.ClusterId + 1 },
         "target id" => hello with { TargetId = 3 },
@@ -143,11 +144,11 @@ public sealed class HandshakeRulesTests
         "sender id" => hello with { SenderId = 0 },
         "sender name" => hello with { SenderName = "n9" },
         "sender is receiver" => hello with { SenderId = 2, SenderName = "n2" },
-        "newer version" => hello with { VersionMin = HandshakeRules.VersionMax + 1, VersionMax = HandshakeRules.VersionMax + 1 },
-        "older version" => hello with { VersionMin = HandshakeRules.VersionMin - 1, VersionMax = HandshakeRules.VersionMin - 1 },
+        "newer version" => hello with { MinVersion = HandshakeRules.MaxVersion + 1, MaxVersion = HandshakeRules.MaxVersion + 1 },
+        "older version" => hello with { MinVersion = HandshakeRules.MinVersion - 1, MaxVersion = HandshakeRules.MinVersion - 1 },
         "no name" => hello with { SenderName = "" },
         "long name" => hello with { SenderName = new string('n', 65) },
-        "versions crossed" => hello with { VersionMin = hello.VersionMax + 1 },
+        "versions crossed" => hello with { MinVersion = hello.MaxVersion + 1 },
         "channel" => hello with { Channel = (HelloChannel)42 },
         _ => throw new ArgumentOutOfRangeException(nameof(misfit), misfit, "An unknown misfit."),
     };

@@ -3,8 +3,10 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Harness;
 

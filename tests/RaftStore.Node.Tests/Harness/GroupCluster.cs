@@ -1,6 +1,9 @@
+using RaftStore.Node.Recovery;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Storage;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;
 
@@ -32,8 +35,8 @@ internal sealed class GroupCluster(int processes)
         NodeId id = new(process);
         MemoryFileSystem disk = new();
         using DataDirectory directory = DataDirectory.Open(disk, "data");
-        directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, id, $"n{id}", FormationState.Formed, _founders));
-        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, new WalOptions { SegmentBytes = 1 << 20, KeptBytesMax = 0 },
+        directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, id, $"n{id}", BootstrapPhase.Formed, _founders));
+        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, new WalOptions { SegmentBytes = 1 << 20, MaxKeptBytes = 0 },
             NowMs, () => NowMs * 1000);
         NodeOptions options = new()
         {
@@ -87,7 +90,7 @@ internal sealed class GroupCluster(int processes)
         {
         }
 
-        replica.BacklogWorker.RunOnce();
+        replica.LogFetchWorker.RunOnce();
     }
 
     /// <summary>The only transport of a process.</summary>

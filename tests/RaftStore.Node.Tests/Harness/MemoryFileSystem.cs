@@ -1,4 +1,4 @@
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Node.Tests.Harness;
 

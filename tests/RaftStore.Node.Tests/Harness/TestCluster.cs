@@ -1,7 +1,10 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;
 
@@ -21,7 +24,7 @@ internal sealed class TestCluster
     public TestCluster(int count, Func<NodeOptions, NodeOptions>? adjust = null, int segmentBytes = 1 << 20, int usPerStep = 0, long keptBytes = 0)
     {
         Adjust = adjust ?? (options => options);
-        Wal = new WalOptions { SegmentBytes = segmentBytes, KeptBytesMax = keptBytes };
+        Wal = new WalOptions { SegmentBytes = segmentBytes, MaxKeptBytes = keptBytes };
         Founders = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", $"http://client{i}")));
         Nodes = [.. Founders.VoterIds.Select(id => new TestNode(this, id) { UsPerStep = usPerStep })];
         foreach (TestNode node in Nodes)

@@ -1,5 +1,8 @@
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Storage;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;
 
@@ -51,7 +54,7 @@ internal sealed class TestNode : IPeerTransport
         using DataDirectory directory = DataDirectory.Open(Disk, Directory);
         if (directory.Identity is null)
         {
-            directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", FormationState.Formed, _cluster.Founders));
+            directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, _cluster.Founders));
         }
 
         RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, directory.Identity!, _cluster.Wal, _cluster.NowMs, () => (_cluster.NowMs * 1000)
@@ -102,6 +105,6 @@ internal sealed class TestNode : IPeerTransport
             worked = true;
         }
 
-        return Replica.BacklogWorker.RunOnce() || worked;
+        return Replica.LogFetchWorker.RunOnce() || worked;
     }
 }

@@ -1,5 +1,9 @@
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
 using RaftStore.Storage;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;
 
@@ -63,7 +67,7 @@ internal sealed class ThreadedCluster : IDisposable
         public void Start()
         {
             using DataDirectory directory = DataDirectory.Open(Disk, "data");
-            NodeIdentity identity = directory.Identity ?? new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", FormationState.Formed, cluster._founders);
+            NodeIdentity identity = directory.Identity ?? new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, cluster._founders);
             directory.WriteIdentity(identity);
             RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, identity, new WalOptions { SegmentBytes = 4 << 20 }, NodeClock.SystemMs,
                 () => NodeClock.SystemMs * 1000);

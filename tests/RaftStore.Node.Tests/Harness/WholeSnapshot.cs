@@ -2,7 +2,7 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Harness;
 
@@ -23,7 +23,7 @@ internal static class WholeSnapshot
     }
 
     /// <summary>Lets a node's worker receive and check it without telling the pump yet.</summary>
-    public static void Receive(TestCluster cluster, TestNode node, ReceiveOrder order)
+    public static void Receive(TestCluster cluster, TestNode node, ReceiveJob order)
     {
         node.Replica.SnapshotWorker.Enqueue(order);
         while (node.Replica.SnapshotWorker.RunOnce(cluster.NowMs))

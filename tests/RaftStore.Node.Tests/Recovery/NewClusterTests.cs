@@ -1,8 +1,12 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Recovery;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Recovery;
 
@@ -20,7 +24,7 @@ public sealed class NewClusterTests
 
         using DataDirectory directory = DataDirectory.Open(disk, Path);
         NodeIdentity identity = directory.Identity!;
-        Assert.Equal((plan.Cluster, new NodeId(1), "r1", FormationState.Formed), (identity.Cluster, identity.Node, identity.Name, identity.State));
+        Assert.Equal((plan.Cluster, new NodeId(1), "r1", BootstrapPhase.Formed), (identity.Cluster, identity.Node, identity.Name, identity.State));
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, new WalOptions(), nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
         KvView view = recovered.Start.Store.Current;

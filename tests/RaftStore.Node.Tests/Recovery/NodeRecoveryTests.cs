@@ -1,7 +1,11 @@
 using System.Buffers;
+using RaftStore.Node.Recovery;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Recovery;
 
@@ -47,7 +51,7 @@ public sealed class NodeRecoveryTests
             EntryBatch.Seal(new EntryId(3, 2), clusterTimeMs: 30, EntryKind.Command, [put]),
             EntryBatch.Seal(new EntryId(4, 2), clusterTimeMs: 40, EntryKind.Command, [put]),
         ];
-        StateReplay replay = new(SnapshotStore.Open(disk, "snapshots", new ClusterId(7)), founders, keptBytesMax: batches[2].LengthBytes
+        StateReplay replay = new(SnapshotStore.Open(disk, "snapshots", new ClusterId(7)), founders, maxKeptBytes: batches[2].LengthBytes
             + batches[3].LengthBytes);
 
         replay.Apply(batches[0]);

@@ -1,6 +1,6 @@
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Node.Tests.Snapshots;
 

@@ -1,8 +1,8 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;
 
@@ -34,7 +34,7 @@ public sealed class SnapshotSaverTests
             },
         };
 
-        Assert.NotNull(saver.Save(new SaveOrder(reader, metadata, new SnapshotRoom(0, 0)), nowMs));
+        Assert.NotNull(saver.Save(new SaveJob(reader, metadata, new SnapshotSpace(0, 0)), nowMs));
 
         Assert.InRange(nowMs, 1900, 2100);
         Assert.InRange(waits, 10, 50);

@@ -1,6 +1,6 @@
 using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
-using RaftStore.Storage;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;
 

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Log;
+
 namespace RaftStore.Raft.Tests.Cluster;
 
 /// <summary>A state machine that applies everything at once.</summary>

@@ -1,4 +1,6 @@
 using System.Text;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Tests.Cluster;
 
@@ -52,7 +54,7 @@ internal sealed class Driver
 
     public List<NodeId> SnapshotsWanted { get; } = [];
 
-    public List<BacklogRequest> BacklogWanted { get; } = [];
+    public List<LogFetchRequest> BacklogWanted { get; } = [];
 
     /// <summary>The answers of the log on disk; without this, that log begins where memory does.</summary>
     public TestDisk? Disk { get; init; }
@@ -260,7 +262,7 @@ internal sealed class Driver
             Failed.AddRange(ready.FailedReads.Select(failed => failed.Id));
             SnapshotsWanted.AddRange(ready.SnapshotsWanted);
             BacklogWanted.AddRange(ready.BacklogWanted);
-            foreach (BacklogRequest wanted in ready.BacklogWanted.ToList())
+            foreach (LogFetchRequest wanted in ready.BacklogWanted.ToList())
             {
                 Raft.Take(Disk?.Read(wanted) ?? new Backlog(wanted, null, [], wanted.UpTo));
             }

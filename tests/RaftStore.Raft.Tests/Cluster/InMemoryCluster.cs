@@ -1,4 +1,7 @@
 using System.Text;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
 
 namespace RaftStore.Raft.Tests.Cluster;
 
@@ -263,7 +266,7 @@ internal sealed class InMemoryCluster
         _checker.Check(member);
     }
 
-    private void Read(TestMember member, BacklogRequest request, long life) => Schedule(DiskMs, () =>
+    private void Read(TestMember member, LogFetchRequest request, long life) => Schedule(DiskMs, () =>
     {
         if (member.IsUp && member.LivesLived == life)
         {

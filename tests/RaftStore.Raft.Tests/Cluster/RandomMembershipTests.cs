@@ -1,3 +1,5 @@
+using RaftStore.Raft.Membership;
+
 namespace RaftStore.Raft.Tests.Cluster;
 
 /// <summary>Seeded runs in which members are added, promoted, replaced and removed, and leadership is transferred, while messages are lost, cut off and
@@ -5,7 +7,7 @@ namespace RaftStore.Raft.Tests.Cluster;
 [Trait("Speed", "Slow")]
 public sealed class RandomMembershipTests
 {
-    private const int MembersMax = 7;
+    private const int MaxMembers = 7;
 
     private readonly List<string> _acknowledged = [];
     private readonly SortedSet<string> _seen = [];
@@ -165,7 +167,7 @@ public sealed class RandomMembershipTests
             NodeId any = configuration.Members[_prng.NextBetween(0, configuration.Members.Length - 1)].Id;
             switch (_prng.NextBetween(0, 5))
             {
-                case 0 when configuration.Members.Length < MembersMax:
+                case 0 when configuration.Members.Length < MaxMembers:
                     string name = $"m{configuration.NextId}";
                     NodeId replaced = _prng.NextBetween(0, 2) == 0 ? any : NodeId.None;
                     _cluster.Change(member, new AddLearner(name, name, "", _prng.NextBetween(0, 3) > 0, replaced, 0));

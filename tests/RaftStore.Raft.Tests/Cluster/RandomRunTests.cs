@@ -67,12 +67,12 @@ public sealed class RandomRunTests
         LowerElectionTimeoutMs = 300,
         UpperElectionTimeoutMs = 600,
         HeartbeatIntervalMs = 50,
-        UnappliedBytesMax = 2000,
+        MaxUnappliedBytes = 2000,
         CatchUpBytes = _prng.NextBetween(0, 1) * 500,
-        AppendBytesMax = 200,
-        InflightBytesMax = 400,
-        InflightMessagesMax = _prng.NextBetween(1, 4),
-        PendingReadsMax = 8,
+        MaxAppendBytes = 200,
+        MaxInflightBytes = 400,
+        MaxInflightMessages = _prng.NextBetween(1, 4),
+        MaxPendingReads = 8,
     };
 
     private void DoSomething()

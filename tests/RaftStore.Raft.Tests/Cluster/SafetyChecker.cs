@@ -1,3 +1,6 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+
 namespace RaftStore.Raft.Tests.Cluster;
 
 /// <summary>Checks the five properties of Figure 3.2 of the thesis over everything that ever happened in a run.</summary>

@@ -1,3 +1,6 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+
 namespace RaftStore.Raft.Tests.Cluster;
 
 /// <summary>The contents of a node's disk. They change only when a request completes, and only they survive a crash.</summary>
@@ -79,7 +82,7 @@ internal sealed class TestDisk
         => entry == Base || _batches.Exists(batch => batch.FirstIndex <= entry.Index && entry.Index <= batch.LastIndex && batch.Term == entry.Term);
 
     /// <summary>Returns the entries that a follower needs, if the log still has them.</summary>
-    public Backlog Read(BacklogRequest request)
+    public Backlog Read(LogFetchRequest request)
     {
         EntryId? before = Base.Index <= request.NotAfter.Index && Base.Term <= request.NotAfter.Term ? Base : null;
         List<EntryBatch> batches = [];
@@ -93,7 +96,7 @@ internal sealed class TestDisk
             }
 
             bytes += batch.LengthBytes;
-            if (batch.FirstIndex > request.UpTo || (batches.Count > 0 && bytes > request.BytesMax))
+            if (batch.FirstIndex > request.UpTo || (batches.Count > 0 && bytes > request.MaxBytes))
             {
                 break;
             }

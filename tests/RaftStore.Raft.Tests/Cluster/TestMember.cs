@@ -1,4 +1,6 @@
 using System.Text;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Tests.Cluster;
 
@@ -57,13 +59,13 @@ internal sealed class TestMember(NodeId id, RaftOptions options, Configuration c
             LowerElectionTimeoutMs = options.LowerElectionTimeoutMs,
             UpperElectionTimeoutMs = options.UpperElectionTimeoutMs,
             HeartbeatIntervalMs = options.HeartbeatIntervalMs,
-            UnappliedBytesMax = options.UnappliedBytesMax,
+            MaxUnappliedBytes = options.MaxUnappliedBytes,
             CatchUpBytes = options.CatchUpBytes,
             BacklogBytes = options.BacklogBytes,
-            AppendBytesMax = options.AppendBytesMax,
-            InflightBytesMax = options.InflightBytesMax,
-            InflightMessagesMax = options.InflightMessagesMax,
-            PendingReadsMax = options.PendingReadsMax,
+            MaxAppendBytes = options.MaxAppendBytes,
+            MaxInflightBytes = options.MaxInflightBytes,
+            MaxInflightMessages = options.MaxInflightMessages,
+            MaxPendingReads = options.MaxPendingReads,
         };
         Raft = new RaftNode(seeded, initial);
     }

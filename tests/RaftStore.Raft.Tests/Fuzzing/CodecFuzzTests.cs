@@ -1,3 +1,6 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+
 namespace RaftStore.Raft.Tests.Fuzzing;
 
 [Trait("Category", "Fuzz")]

@@ -16,8 +16,8 @@ internal sealed class Fuzzer
     /// <summary>The number of inputs in a normal run.</summary>
     public const int OrdinaryInputs = 20_000;
 
-    private const int CorpusMax = 2_000;
-    private const int LengthMax = 64 << 10;
+    private const int MaxCorpus = 2_000;
+    private const int MaxLength = 64 << 10;
     private static readonly byte[][] Extremes = [[0], [0xFF], [0x7F], [0x80], [0, 0, 0, 0], [0xFF, 0xFF, 0xFF, 0xFF], [0xFF, 0xFF, 0xFF, 0x7F],
         [0, 0, 0, 0x80], [0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F], [0, 0, 0, 0, 0, 0, 0, 0x80]];
 
@@ -41,9 +41,9 @@ internal sealed class Fuzzer
     public Func<byte[], byte[]>? Reseal { get; init; }
 
     /// <summary>Bytes that the decoder may allocate for an input, in addition to <see cref="AllocatedBytesPerByte"/> for each of its bytes.</summary>
-    public long AllocatedBytesMax { get; init; } = 64 << 10;
+    public long MaxAllocatedBytes { get; init; } = 64 << 10;
 
-    /// <inheritdoc cref="AllocatedBytesMax"/>
+    /// <inheritdoc cref="MaxAllocatedBytes"/>
     public long AllocatedBytesPerByte { get; init; } = 64;
 
     /// <summary>The number of inputs in a normal run.</summary>
@@ -55,7 +55,7 @@ internal sealed class Fuzzer
     /// <param name="decode">Decodes an input and describes the result. Any exception is a defect.</param>
     /// <param name="reseal">See <see cref="Reseal"/>.</param>
     /// <param name="inputs">See <see cref="Inputs"/>.</param>
-    /// <param name="allocatedBytesMax">See <see cref="AllocatedBytesMax"/>.</param>
+    /// <param name="maxAllocatedBytes">See <see cref="MaxAllocatedBytes"/>.</param>
     /// <param name="test">The name of the test. The part before its first underscore, together with the seed, names the stored corpus.</param>
     public static Fuzzer Of(
         int seed,
@@ -63,13 +63,13 @@ internal sealed class Fuzzer
         Func<byte[], string> decode,
         Func<byte[], byte[]>? reseal = null,
         int inputs = OrdinaryInputs,
-        long allocatedBytesMax = 64 << 10,
+        long maxAllocatedBytes = 64 << 10,
         [CallerMemberName] string test = "")
         => new(seed, samples, decode, StoredCorpus.Load($"{test.Split('_')[0]}-{seed}"))
         {
             Reseal = reseal,
             Inputs = inputs,
-            AllocatedBytesMax = allocatedBytesMax
+            MaxAllocatedBytes = maxAllocatedBytes
         };
 
     /// <summary>Runs, and fails at the first input that the decoder cannot handle.</summary>
@@ -101,7 +101,7 @@ internal sealed class Fuzzer
                 input = Reseal(input);
             }
 
-            if (TryAndKeep(input) && _corpus.Count < CorpusMax)
+            if (TryAndKeep(input) && _corpus.Count < MaxCorpus)
             {
                 _corpus.Add(input);
             }
@@ -140,7 +140,7 @@ internal sealed class Fuzzer
         }
 
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
-        long limit = AllocatedBytesMax + (AllocatedBytesPerByte * input.Length);
+        long limit = MaxAllocatedBytes + (AllocatedBytesPerByte * input.Length);
         if (measures && allocated > limit)
         {
             // The runtime may have just allocated a one-time table; a truly expensive input is expensive again.
@@ -212,7 +212,7 @@ internal sealed class Fuzzer
                 return input;
             case 5:
                 return input[..place];
-            case 6 when input.Length < LengthMax:
+            case 6 when input.Length < MaxLength:
                 byte[] more = new byte[1 + _random.Next(16)];
                 _random.NextBytes(more);
                 return [.. input[..place], .. more, .. input[place..]];
@@ -222,7 +222,7 @@ internal sealed class Fuzzer
             case 8:
                 byte[] other = _corpus[_random.Next(_corpus.Count)];
                 int from = _random.Next(other.Length + 1);
-                return input.Length + other.Length > LengthMax ? input : [.. input[..place], .. other[from..]];
+                return input.Length + other.Length > MaxLength ? input : [.. input[..place], .. other[from..]];
             default:
                 return input;
         }

@@ -5,10 +5,10 @@ namespace RaftStore.Raft.Tests.Fuzzing;
 internal sealed class StoredCorpus
 {
     /// <summary>Longer inputs are not stored, because people review the changes to the file.</summary>
-    private const int InputBytesMax = 4 << 10;
+    private const int MaxInputBytes = 4 << 10;
 
     /// <summary>Maximum number of stored inputs; the shortest are kept.</summary>
-    private const int InputsMax = 200;
+    private const int MaxInputs = 200;
 
     private readonly string _path;
     private readonly SortedDictionary<string, byte[]> _shortest = new(StringComparer.Ordinal);
@@ -36,7 +36,7 @@ internal sealed class StoredCorpus
     /// <summary>Stores <paramref name="input"/> if no shorter one is known that reaches <paramref name="place"/>.</summary>
     public void Keep(string place, byte[] input)
     {
-        if (input.Length <= InputBytesMax && (!_shortest.TryGetValue(place, out byte[]? known) || input.Length < known.Length))
+        if (input.Length <= MaxInputBytes && (!_shortest.TryGetValue(place, out byte[]? known) || input.Length < known.Length))
         {
             _shortest[place] = input;
         }
@@ -51,7 +51,7 @@ internal sealed class StoredCorpus
         }
 
         Directory.CreateDirectory(Path.GetDirectoryName(_path)!);
-        IEnumerable<byte[]> kept = _shortest.Values.OrderBy(input => input.Length).ThenBy(Convert.ToHexString, StringComparer.Ordinal).Take(InputsMax);
+        IEnumerable<byte[]> kept = _shortest.Values.OrderBy(input => input.Length).ThenBy(Convert.ToHexString, StringComparer.Ordinal).Take(MaxInputs);
         File.WriteAllLines(_path, kept.Select(Convert.ToBase64String));
     }
 }

@@ -1,3 +1,4 @@
+using RaftStore.Raft.Log;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Lab;

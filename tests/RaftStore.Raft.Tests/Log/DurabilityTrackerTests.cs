@@ -1,3 +1,5 @@
+using RaftStore.Raft.Log;
+
 namespace RaftStore.Raft.Tests.Log;
 
 public sealed class DurabilityTrackerTests

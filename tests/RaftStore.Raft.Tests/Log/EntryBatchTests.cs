@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Tests.Log;
 

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Roles;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 
@@ -41,7 +43,7 @@ public sealed class Figure2LeaderTests
     [Fact]
     public void Heartbeat_WindowFull_IsStillSent()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = Node(1), Seed = 1, InflightMessagesMax = 1 }).Elected();
+        Driver node = new Driver(options: new RaftOptions { Id = Node(1), Seed = 1, MaxInflightMessages = 1 }).Elected();
         node.Propose("a");
         node.Propose("b");
         Assert.Single(node.SentTo<AppendEntries>(2));

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Paper;

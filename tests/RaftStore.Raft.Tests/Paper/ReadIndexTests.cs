@@ -187,7 +187,7 @@ public sealed class ReadIndexTests
     [Fact]
     public void Reads_AboveLimit_FailAtOnce()
     {
-        Driver node = new Driver(size: 5, options: new RaftOptions { Id = Node(1), Seed = 1, PendingReadsMax = 2 }).Elected();
+        Driver node = new Driver(size: 5, options: new RaftOptions { Id = Node(1), Seed = 1, MaxPendingReads = 2 }).Elected();
         node.ReadIndex();
         node.ReadIndex();
 

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Quorum;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Quorum;

@@ -1,3 +1,6 @@
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Quorum;
+
 namespace RaftStore.Raft.Tests.Quorum;
 
 public sealed class MajorityTests

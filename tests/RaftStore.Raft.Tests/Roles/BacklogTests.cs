@@ -1,3 +1,4 @@
+using RaftStore.Raft.Roles;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 
@@ -85,7 +86,7 @@ public sealed class BacklogTests
         Driver node = LeaderWithItsLogOnDisk();
         node.Raft.PeerUnreachable(Node(2));
         node.Take();
-        BacklogRequest asked = node.BacklogWanted[0];
+        LogFetchRequest asked = node.BacklogWanted[0];
         node.Forget();
 
         node.Raft.Take(new Backlog(asked, null, [], asked.UpTo));
@@ -121,7 +122,7 @@ public sealed class BacklogTests
         var disk = new TestDisk();
         disk.Preload(Batches(1, terms));
         Driver node = new Driver(logTerms: terms,
-            options: new RaftOptions { Id = Node(1), Seed = 1, CatchUpBytes = 0, BacklogBytes = 300, AppendBytesMax = 200, InflightMessagesMax = 3 })
+            options: new RaftOptions { Id = Node(1), Seed = 1, CatchUpBytes = 0, BacklogBytes = 300, MaxAppendBytes = 200, MaxInflightMessages = 3 })
         {
             Disk = disk,
         }.Elected(noOpCommitted: false);

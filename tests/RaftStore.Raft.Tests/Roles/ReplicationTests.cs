@@ -1,3 +1,4 @@
+using RaftStore.Raft.Log;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 
@@ -113,7 +114,7 @@ public sealed class ReplicationTests
         Driver node = new Driver().Elected();
 
         Assert.Throws<ArgumentException>(() => node.Raft.Propose([]));
-        Assert.Throws<ArgumentException>(() => node.Raft.Propose([new byte[EntryBatch.LengthBytesMax]]));
+        Assert.Throws<ArgumentException>(() => node.Raft.Propose([new byte[EntryBatch.MaxLengthBytes]]));
         Assert.Equal(1, node.Raft.LastEntry.Index);
     }
 
@@ -392,9 +393,9 @@ public sealed class ReplicationTests
         {
             Id = Node(1),
             Seed = 1,
-            InflightMessagesMax = inflightMessages,
-            InflightBytesMax = inflightBytes,
-            AppendBytesMax = appendBytes,
-            UnappliedBytesMax = unappliedBytes,
+            MaxInflightMessages = inflightMessages,
+            MaxInflightBytes = inflightBytes,
+            MaxAppendBytes = appendBytes,
+            MaxUnappliedBytes = unappliedBytes,
         };
 }

@@ -1,3 +1,4 @@
+using RaftStore.Raft.Log;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 
@@ -66,7 +67,7 @@ public sealed class SnapshotSendingTests
     [Fact]
     public void Leader_FollowerReportsTheSnapshotAsAppliedAtOnce_GoesOnAfterIt()
     {
-        RaftOptions options = new() { Id = Node(1), Seed = 1, CatchUpBytes = 10_000, InflightBytesMax = 4_000, AppendBytesMax = 2_000 };
+        RaftOptions options = new() { Id = Node(1), Seed = 1, CatchUpBytes = 10_000, MaxInflightBytes = 4_000, MaxAppendBytes = 2_000 };
         Driver node = new Driver(options: options).Elected(noOpCommitted: false);
         node.Sync();
         node.Acknowledge(3, 1);

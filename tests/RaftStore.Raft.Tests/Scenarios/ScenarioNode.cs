@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Scenarios;
@@ -48,9 +49,9 @@ internal sealed class ScenarioNode(NodeId id, Configuration configuration, Actio
         {
             Id = Id,
             Seed = Id.Value,
-            AppendBytesMax = options.AppendBytesMax,
+            MaxAppendBytes = options.MaxAppendBytes,
             CatchUpBytes = options.CatchUpBytes,
-            InflightMessagesMax = options.InflightMessagesMax,
+            MaxInflightMessages = options.MaxInflightMessages,
         };
         Raft = new RaftNode(own, Disk.Recover(configuration, _nowMs));
     }

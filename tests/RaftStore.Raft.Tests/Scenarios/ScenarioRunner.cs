@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Scenarios;
@@ -223,9 +225,9 @@ internal sealed class ScenarioRunner
         {
             Id = new NodeId(1),
             Seed = 1,
-            AppendBytesMax = (int)Setting("append-bytes", 256 << 10),
+            MaxAppendBytes = (int)Setting("append-bytes", 256 << 10),
             CatchUpBytes = Setting("catch-up-bytes", 64 << 20),
-            InflightMessagesMax = (int)Setting("inflight", 64),
+            MaxInflightMessages = (int)Setting("inflight", 64),
         };
         for (uint id = 1; id <= size; id++)
         {
@@ -328,7 +330,7 @@ internal sealed class ScenarioRunner
         }
     }
 
-    private void Read(ScenarioNode node, BacklogRequest request)
+    private void Read(ScenarioNode node, LogFetchRequest request)
     {
         Backlog backlog = node.Disk.Read(request);
         Say($"{node.Id}: reads for {request.Follower} from its log on disk: "

@@ -1,4 +1,6 @@
 using System.Text;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Tests.Scenarios;
 

@@ -114,7 +114,7 @@ public sealed class KeyWriteTests(OneNode node)
     [Fact]
     public async Task Put_ValueOfExactlyTheLimit_IsStored()
     {
-        byte[] value = new byte[OneNode.ValueBytesMax];
+        byte[] value = new byte[OneNode.MaxValueBytes];
         Random.Shared.NextBytes(value);
         value[0] = 1;
 
@@ -140,7 +140,7 @@ public sealed class KeyWriteTests(OneNode node)
     [Fact]
     public async Task Put_ChunkedAndLong_GrowsToTheLimit()
     {
-        byte[] value = new byte[OneNode.ValueBytesMax];
+        byte[] value = new byte[OneNode.MaxValueBytes];
         new Random(7).NextBytes(value);
         using HttpRequestMessage request = new(HttpMethod.Put,
             new Uri(node.BaseAddress, "/v1/kv/" + OneNode.Key()))

@@ -32,9 +32,9 @@ public sealed class LimitTests(OneNode node)
     [Fact]
     public async Task Body_OneByteTooLong_Is413AndKeepsTheConnection()
     {
-        using HttpResponseMessage answer = await node.Client.PutAsync("/v1/kv/over", new ByteArrayContent(new byte[OneNode.ValueBytesMax + 1]));
+        using HttpResponseMessage answer = await node.Client.PutAsync("/v1/kv/over", new ByteArrayContent(new byte[OneNode.MaxValueBytes + 1]));
 
-        Assert.Contains($"{OneNode.ValueBytesMax}", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, answer), StringComparison.Ordinal);
+        Assert.Contains($"{OneNode.MaxValueBytes}", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, answer), StringComparison.Ordinal);
         await node.PutAsync("over", "fits");
     }
 

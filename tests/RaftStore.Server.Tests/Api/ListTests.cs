@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
 
@@ -117,7 +117,7 @@ public sealed class ListTests(OneNode node)
     public async Task List_MoreThanFourMebibytes_EndsThePage()
     {
         string prefix = OneNode.Key();
-        string value = new('v', OneNode.ValueBytesMax);
+        string value = new('v', OneNode.MaxValueBytes);
         for (int i = 0; i < 45; i++)
         {
             await node.PutAsync($"{prefix}{i:D2}", value);
@@ -210,16 +210,16 @@ public sealed class ListTests(OneNode node)
     public async Task DeleteRange_MoreThan10000Keys_IsOneRevision()
     {
         string prefix = OneNode.Key();
-        foreach (int[] some in Enumerable.Range(0, Kv.KvCommand.RangeKeysMax + 1).Chunk(256))
+        foreach (int[] some in Enumerable.Range(0, Kv.KvCommand.MaxRangeKeys + 1).Chunk(256))
         {
             await Task.WhenAll(some.Select(number => node.PutAsync($"{prefix}{number:D5}", "")));
         }
 
         JsonNode done = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
 
-        Assert.Equal(Kv.KvCommand.RangeKeysMax + 1, (int)done["deleted"]!);
+        Assert.Equal(Kv.KvCommand.MaxRangeKeys + 1, (int)done["deleted"]!);
         long before = (long)done["revision"]! - 1;
-        Assert.Equal(Kv.KvCommand.RangeKeysMax + 1, (int)(await ListAsync($"prefix={prefix}&count_only=true&revision={before}"))["count"]!);
+        Assert.Equal(Kv.KvCommand.MaxRangeKeys + 1, (int)(await ListAsync($"prefix={prefix}&count_only=true&revision={before}"))["count"]!);
         Assert.Equal(0, (int)(await ListAsync($"prefix={prefix}&count_only=true"))["count"]!);
     }
 

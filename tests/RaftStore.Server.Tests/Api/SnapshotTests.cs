@@ -3,10 +3,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Api;
 
@@ -42,8 +42,8 @@ public sealed class SnapshotTests(OneNode node) : IDisposable
         long revision = long.Parse(answer.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
         await File.WriteAllBytesAsync(_path, bytes);
         PosixFileSystem files = new();
-        KeptSnapshot snapshot = KeptSnapshot.Check(files, _path);
-        KvView view = KeptSnapshot.Load(files, _path).Current;
+        BackupFile snapshot = BackupFile.Check(files, _path);
+        KvView view = BackupFile.Load(files, _path).Current;
         Assert.Equal((revision, revision), (snapshot.Facts.Revision, view.Revision));
         Assert.Equal((view.KeyCount, view.StoredBytes, view.Hash), (snapshot.Facts.Keys, snapshot.Facts.StoredBytes, snapshot.Facts.StateHash));
         Assert.Equal("solo", Assert.Single(snapshot.Metadata.Configuration.Voters).Name);

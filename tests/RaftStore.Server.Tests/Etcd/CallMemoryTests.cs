@@ -4,7 +4,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
-using RaftStore.Server.Etcd;
+using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Tests.Support;
 

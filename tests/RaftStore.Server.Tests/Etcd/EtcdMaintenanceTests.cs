@@ -2,11 +2,12 @@ using System.Net;
 using System.Text.Json.Nodes;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Recovery;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
@@ -29,7 +30,7 @@ public sealed class EtcdMaintenanceTests
         }
 
         Assert.Equal(32, file.Length % 512);
-        Assert.Equal(revision, KeptSnapshot.Check(new PosixFileSystem(), file.Name).Facts.Revision);
+        Assert.Equal(revision, BackupFile.Check(new PosixFileSystem(), file.Name).Facts.Revision);
         Assert.False(EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file.Name));
 
         file.Position = 100_000;
@@ -37,7 +38,7 @@ public sealed class EtcdMaintenanceTests
         Assert.True(EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file.Name));
 
         file.SetLength(100_000);
-        DataDirectoryException cut = Assert.Throws<DataDirectoryException>(() => KeptSnapshot.Check(new PosixFileSystem(), file.Name));
+        DataDirectoryException cut = Assert.Throws<DataDirectoryException>(() => BackupFile.Check(new PosixFileSystem(), file.Name));
         Assert.Contains("--from-etcd", cut.Message, StringComparison.Ordinal);
     }
 

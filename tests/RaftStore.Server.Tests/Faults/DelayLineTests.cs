@@ -45,7 +45,7 @@ public sealed class DelayLineTests
     {
         using DelayLine line = new();
 
-        Assert.True(line.TryAdd(60_000, (int)DelayLine.BytesMax, () => { }));
+        Assert.True(line.TryAdd(60_000, (int)DelayLine.MaxBytes, () => { }));
         Assert.False(line.TryAdd(0, 1, () => { }));
     }
 
@@ -54,9 +54,9 @@ public sealed class DelayLineTests
     {
         using DelayLine line = new();
         using ManualResetEventSlim first = new();
-        Assert.True(line.TryAdd(0, (int)DelayLine.BytesMax, first.Set));
+        Assert.True(line.TryAdd(0, (int)DelayLine.MaxBytes, first.Set));
 
-        Eventually.True(() => line.TryAdd(0, (int)DelayLine.BytesMax, () => { }), "there is room again");
+        Eventually.True(() => line.TryAdd(0, (int)DelayLine.MaxBytes, () => { }), "there is room again");
         Eventually.True(() => first.IsSet, "it has happened");
     }
 

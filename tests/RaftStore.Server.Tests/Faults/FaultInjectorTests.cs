@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node;
 using RaftStore.Server.Faults;
 using RaftStore.Server.Tests.Startup;

@@ -5,9 +5,10 @@ using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Fuzzing;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Faults;
-using RaftStore.Server.Http;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Service;
 
@@ -35,7 +36,7 @@ public sealed class RequestFuzzTests
                 MemberRequest.Parse(bytes, out _)?.Detail ?? "a member",
                 SettingsJson.Parse(bytes, out _)?.Detail ?? "settings",
                 FaultsJson.Parse(bytes, out _)?.Detail ?? "faults"),
-            allocatedBytesMax: 256 << 10).Run();
+            maxAllocatedBytes: 256 << 10).Run();
 
         Assert.True(places.Count >= 20, string.Join('\n', places));
     }
@@ -51,7 +52,7 @@ public sealed class RequestFuzzTests
             "http://host/v1/kv?start64=AA&end64=_w&cursor=abc&count_only=true"u8.ToArray(),
         ];
         HeaderDictionary headers = new();
-        using ArrivingBodies arriving = new(1 << 20, TimeProvider.System, static () => false);
+        using RequestBodyBudget arriving = new(1 << 20, TimeProvider.System, static () => false);
         using BodyBuffer buffer = new(arriving);
         KvRequest request = new(buffer);
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
@@ -70,7 +71,7 @@ public sealed class RequestFuzzTests
                 Problem? problem = KvRequestParser.Parse(target, request);
                 return $"{problem?.Detail ?? $"parsed {hasDots}"} | {target.HasKey} {request.Given}";
             },
-            allocatedBytesMax: 256 << 10).Run();
+            maxAllocatedBytes: 256 << 10).Run();
 
         Assert.True(places.Count >= 10, string.Join('\n', places));
     }
@@ -103,7 +104,7 @@ public sealed class RequestFuzzTests
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             46,
             samples,
-            bytes => ProtobufMessages.TryParse<PeerHello>(bytes) is { } hello
+            bytes => ProtobufMessages.TryParse<HandshakeRequest>(bytes) is { } hello
                 ? $"{HandshakeRules.Judge(hello, self, members).Refusal} {HandshakeRules.Judge(hello, self, null, canForm: false).Refusal}"
                 : "refused").Run();
 
@@ -122,7 +123,7 @@ public sealed class RequestFuzzTests
             bytes =>
             {
                 int frames = 0;
-                FrameCutter cutter = new(_ =>
+                FrameSplitter cutter = new(_ =>
                 {
                     frames++;
                     return null;
@@ -141,7 +142,7 @@ public sealed class RequestFuzzTests
 
                 return frames == 0 ? "no frame" : "frames";
             },
-            allocatedBytesMax: 65L << 20,
+            maxAllocatedBytes: 65L << 20,
             inputs: 5_000).Run();
 
         Assert.True(places.Count >= 2, string.Join('\n', places));

@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Limits;
-using RaftStore.Server.Settings;
 using RaftStore.Server.Service;
+using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Tests.Hosting;
 
@@ -14,7 +14,7 @@ public sealed class ClientOutputTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
-    private readonly UnreadAnswers _unread = new(placesMax: 8);
+    private readonly SlowClientLimiter _unread = new(maxPlaces: 8);
 
     [Fact]
     public async Task Answer_Unread_HoldsAPlaceUntilRead()
@@ -34,7 +34,7 @@ public sealed class ClientOutputTests
     }
 
     [Fact]
-    public async Task UnreadAnswers_OfOneClient_LeaveHalfThePlacesToOthers()
+    public async Task SlowClientLimiter_OfOneClient_LeaveHalfThePlacesToOthers()
     {
         Client[] greedy = [.. Enumerable.Range(0, 5).Select(_ => new Client(_unread, address: 1))];
         Task<FlushResult>[] waiting = [.. greedy.Take(4).Select(client => client.Write(Client.BufferBytes))];
@@ -64,7 +64,7 @@ public sealed class ClientOutputTests
     [Theory]
     [InlineData(256L << 20, 204)]
     [InlineData(64L << 30, 819)]
-    public void PlacesMax_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, UnreadAnswers.PlacesMaxFor(memoryBytes));
+    public void MaxPlaces_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, SlowClientLimiter.PlacesMaxFor(memoryBytes));
 
     /// <summary>A connection whose other end reads only when told to.</summary>
     private sealed class Client
@@ -86,7 +86,7 @@ public sealed class ClientOutputTests
             PeerAdvertise = "",
         });
 
-        public Client(UnreadAnswers unread, byte address)
+        public Client(SlowClientLimiter unread, byte address)
         {
             DefaultConnectionContext connection = new()
             {
@@ -114,7 +114,7 @@ public sealed class ClientOutputTests
         {
             DefaultHttpContext context = new();
             context.Features.Set(_feature);
-            return UnreadAnswers.Check(context);
+            return SlowClientLimiter.Check(context);
         }
     }
 

@@ -8,15 +8,15 @@ public sealed class OpenFilesTests
     [InlineData(16_384, 4096, 3804)]
     [InlineData(100, 4096, 100)]
     [InlineData(100, 64, 1)]
-    public void ConnectionsMax_HardLimit_LeavesFilesForTheRest(int wanted, int hard, int expected)
+    public void MaxConnections_HardLimit_LeavesFilesForTheRest(int wanted, int hard, int expected)
         => Assert.Equal(expected,
-            OpenFiles.ConnectionsMax(wanted, open: 100,
+            OpenFiles.MaxConnections(wanted, open: 100,
             ["Max processes   1 2 processes", $"Max open files            1024                 {hard}                 files     "]));
 
     [Fact]
-    public void ConnectionsMax_NoLimit_IsTheSetting()
+    public void MaxConnections_NoLimit_IsTheSetting()
     {
-        Assert.Equal(5000, OpenFiles.ConnectionsMax(5000, 100, []));
-        Assert.Equal(5000, OpenFiles.ConnectionsMax(5000, 100, ["Max open files            1024                 unlimited            files     "]));
+        Assert.Equal(5000, OpenFiles.MaxConnections(5000, 100, []));
+        Assert.Equal(5000, OpenFiles.MaxConnections(5000, 100, ["Max open files            1024                 unlimited            files     "]));
     }
 }

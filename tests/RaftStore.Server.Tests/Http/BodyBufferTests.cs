@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using RaftStore.Kv;
-using RaftStore.Server.Http;
+using RaftStore.Kv.Commands;
+using RaftStore.Server.Api.Http;
 
 namespace RaftStore.Server.Tests.Http;
 
@@ -19,7 +19,7 @@ public sealed class BodyBufferTests
         byte[] key = "key"u8.ToArray();
         byte[] value = new byte[valueBytes];
         new Random(3).NextBytes(value);
-        using ArrivingBodies arriving = new(long.MaxValue, TimeProvider.System, static () => false);
+        using RequestBodyBudget arriving = new(long.MaxValue, TimeProvider.System, static () => false);
         using BodyBuffer buffer = new(arriving);
         buffer.Begin(PutCommand.HeaderBytes + key.Length, PipeReader.Create(Stream.Null), client: null);
         int place = 0;
@@ -40,7 +40,7 @@ public sealed class BodyBufferTests
     [Fact]
     public void BodyBuffer_NoMemory_RefusesAndFreesWhatItHad()
     {
-        using ArrivingBodies arriving = new(200_000, TimeProvider.System, static () => false);
+        using RequestBodyBudget arriving = new(200_000, TimeProvider.System, static () => false);
         using BodyBuffer buffer = new(arriving);
         buffer.Begin(1, PipeReader.Create(Stream.Null), client: null);
 

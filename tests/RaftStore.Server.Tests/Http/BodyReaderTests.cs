@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.Http;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Tests.Support;
@@ -10,10 +10,10 @@ namespace RaftStore.Server.Tests.Http;
 [Collection(OneNodeCollection.Name)]
 public sealed class BodyReaderTests(OneNode node) : IDisposable
 {
-    private const int BytesMax = 4 << 20;
+    private const int MaxBytes = 4 << 20;
 
     private static readonly ApiRoute Route
-        = new("x", "/v1/x", "POST", Needs.Nothing, Right.None, (_, _) => ValueTask.FromResult<Problem?>(null)) { BodyLimit = BodyLimits.Json(BytesMax) };
+        = new("x", "/v1/x", "POST", Needs.Nothing, Right.None, (_, _) => ValueTask.FromResult<Problem?>(null)) { BodyLimit = BodyLimits.Json(MaxBytes) };
 
     private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>());
 
@@ -24,7 +24,7 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
     [InlineData(false)]
     public async Task Json_AsLongAsTheRouteAllows_IsReadWhole(bool isAnnounced)
     {
-        byte[] sent = new byte[BytesMax];
+        byte[] sent = new byte[MaxBytes];
         new Random(5).NextBytes(sent);
         using BodyBuffer body = _bodies.NewBuffer();
 
@@ -39,10 +39,10 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
     {
         using BodyBuffer body = _bodies.NewBuffer();
 
-        Problem? problem = await _bodies.ReadJsonAsync(Request(new byte[BytesMax + 1], isAnnounced), Route, body);
+        Problem? problem = await _bodies.ReadJsonAsync(Request(new byte[MaxBytes + 1], isAnnounced), Route, body);
 
         Assert.Equal(ProblemType.InvalidRequest, problem?.Type);
-        Assert.Contains($"{BytesMax}", problem!.Detail, StringComparison.Ordinal);
+        Assert.Contains($"{MaxBytes}", problem!.Detail, StringComparison.Ordinal);
     }
 
     [Fact]

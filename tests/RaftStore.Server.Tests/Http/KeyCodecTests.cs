@@ -1,6 +1,6 @@
 using System.Buffers.Text;
 using System.Text;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 
 namespace RaftStore.Server.Tests.Http;
 

@@ -1,6 +1,8 @@
 using RaftStore.Node;
 using RaftStore.Raft;
-using RaftStore.Server.Http;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+using RaftStore.Server.Api.Http;
 
 namespace RaftStore.Server.Tests.Http;
 

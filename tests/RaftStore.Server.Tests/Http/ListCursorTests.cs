@@ -1,5 +1,6 @@
 using RaftStore.Kv;
-using RaftStore.Server.Http;
+using RaftStore.Kv.Commands;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Tests.Http;
@@ -23,7 +24,7 @@ public sealed class ListCursorTests
     [Fact]
     public void Cursor_LongestKey_FitsIntoAUrl()
     {
-        string text = new ListCursor(1, 2, new byte[KvCommand.KeyBytesMax]).Encode();
+        string text = new ListCursor(1, 2, new byte[KvCommand.MaxKeyBytes]).Encode();
 
         Assert.Null(ListCursor.TryDecode(text, 2, out _));
         Assert.InRange(text.Length, 1, 6000);

@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Metrics;
 using RaftStore.Server.Security;

@@ -1,4 +1,4 @@
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 
 namespace RaftStore.Server.Tests.Http;
 

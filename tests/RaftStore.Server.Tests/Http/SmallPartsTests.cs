@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Tests.Http;
@@ -47,13 +47,13 @@ public sealed class SmallPartsTests
     public void Strings_AnyLength_FitTheServersBuffers()
     {
         // A buffer of 4,096 bytes also holds the framing of a chunk. For more, the server would take another one of twice the size.
-        const int RoomMax = 4096 - 12;
+        const int MaxRoom = 4096 - 12;
         AskedWriter writer = new();
 
         writer.WriteBase64String(new byte[100_000]);
         writer.WriteUtf8String(new byte[100_000]);
 
-        Assert.InRange(writer.AskedMax, 1, RoomMax);
+        Assert.InRange(writer.MaxAsked, 1, MaxRoom);
     }
 
     [Theory]
@@ -93,7 +93,7 @@ public sealed class SmallPartsTests
     /// <summary>Returns exactly as much memory as was asked for, and records the maximum.</summary>
     private sealed class AskedWriter : IBufferWriter<byte>
     {
-        public int AskedMax { get; private set; }
+        public int MaxAsked { get; private set; }
 
         public void Advance(int count)
         {
@@ -102,7 +102,7 @@ public sealed class SmallPartsTests
 
         public Memory<byte> GetMemory(int sizeHint = 0)
         {
-            AskedMax = Math.Max(AskedMax, sizeHint);
+            MaxAsked = Math.Max(MaxAsked, sizeHint);
             return new byte[Math.Max(sizeHint, 1)];
         }
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftStore.Server.Joining;
+using RaftStore.Server.Bootstrap;
 using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Tests.Joining;

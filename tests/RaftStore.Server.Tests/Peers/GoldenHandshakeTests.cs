@@ -21,10 +21,10 @@ public sealed class GoldenHandshakeTests
         + "180121887766554433221128AC0232026E323A0A687474703A2F2F623A31400249050000000000000051060000000000"
         + "00005A03623A3260036A090A026E311203613A326A090A026E321203623A327001";
 
-    private static readonly PeerHello HelloSent = new()
+    private static readonly HandshakeRequest HelloSent = new()
     {
-        VersionMin = 1,
-        VersionMax = 2,
+        MinVersion = 1,
+        MaxVersion = 2,
         ClusterId = 0x1122334455667788,
         SenderId = 1,
         SenderName = "n1",
@@ -35,9 +35,9 @@ public sealed class GoldenHandshakeTests
         PeerAddress = "a:2",
     };
 
-    private static readonly PeerWelcome RefusalSent = new() { Refusal = HelloRefusal.Removed, Reason = "gone", Name = "n2" };
+    private static readonly HandshakeResponse RefusalSent = new() { Refusal = HelloRefusal.Removed, Reason = "gone", Name = "n2" };
 
-    private static readonly PeerWelcome AnswerSent = new()
+    private static readonly HandshakeResponse AnswerSent = new()
     {
         Version = 1,
         ClusterId = 0x1122334455667788,
@@ -49,7 +49,7 @@ public sealed class GoldenHandshakeTests
         Instance = 6,
         PeerAddress = "b:2",
         Expect = 3,
-        Founders = [new ListedFounder { Name = "n1", PeerAddress = "a:2" }, new ListedFounder { Name = "n2", PeerAddress = "b:2" }],
+        Founders = [new InitialClusterMember { Name = "n1", PeerAddress = "a:2" }, new InitialClusterMember { Name = "n2", PeerAddress = "b:2" }],
         Firm = true,
     };
 
@@ -64,9 +64,9 @@ public sealed class GoldenHandshakeTests
     [Fact]
     public void Handshakes_ReleasedBytes_AreDecoded()
     {
-        Assert.Equal(HelloSent, Read<PeerHello>(Hello));
-        Assert.Equal(RefusalSent, Read<PeerWelcome>(Refusal));
-        PeerWelcome answer = Read<PeerWelcome>(Answer)!;
+        Assert.Equal(HelloSent, Read<HandshakeRequest>(Hello));
+        Assert.Equal(RefusalSent, Read<HandshakeResponse>(Refusal));
+        HandshakeResponse answer = Read<HandshakeResponse>(Answer)!;
         Assert.Equal(AnswerSent.Founders.AsEnumerable(), answer.Founders.AsEnumerable());
         Assert.Equal(AnswerSent, answer with { Founders = AnswerSent.Founders });
     }
@@ -77,9 +77,9 @@ public sealed class GoldenHandshakeTests
     {
         byte[] longer = [.. MessageOf(Hello), 0xFA, 0x01, 0x03, (byte)'n', (byte)'e', (byte)'w'];
 
-        PeerHello? read = ProtobufMessages.TryParse<PeerHello>(longer);
+        HandshakeRequest? read = ProtobufMessages.TryParse<HandshakeRequest>(longer);
 
-        Assert.Equal((HelloSent.SenderName, HelloSent.VersionMax), (read?.SenderName, read?.VersionMax));
+        Assert.Equal((HelloSent.SenderName, HelloSent.MaxVersion), (read?.SenderName, read?.MaxVersion));
     }
 
     private static T? Read<T>(string frame)

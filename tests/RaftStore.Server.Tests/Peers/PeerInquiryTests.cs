@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
 using RaftStore.Server.Peers;
@@ -17,7 +17,7 @@ public sealed class PeerInquiryTests
     {
         using PeerNodeHarness node = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), 1);
 
-        NodeSighting found = PeerInquiry.Ask(Asker, $"127.0.0.1:{node.Port}", 10_000, new PeerSockets(node.Meter));
+        PeerInfo found = PeerInquiry.Ask(Asker, $"127.0.0.1:{node.Port}", 10_000, new PeerSockets(node.Meter));
 
         Assert.Equal(("n1", NodeStage.Formed, PeerNodeHarness.Cluster, new NodeId(1)), (found.Name, found.Stage, found.Cluster, found.Id));
         Assert.Equal(0, node.Meter.Snapshot.HandshakesRefused);
@@ -27,7 +27,7 @@ public sealed class PeerInquiryTests
     [Fact]
     public void Answer_WithEveryField_RoundTrips()
     {
-        NodeSighting said = new()
+        PeerInfo said = new()
         {
             Name = "n2",
             Stage = NodeStage.Searching,
@@ -36,15 +36,15 @@ public sealed class PeerInquiryTests
             ClientAddress = "http://127.0.0.2:7400",
             Instance = 9,
             Expect = 3,
-            Founders = FoundingList.Create([("n1", "a:1"), ("n2", "b:2")]),
+            Founders = InitialCluster.Create([("n1", "a:1"), ("n2", "b:2")]),
             IsFirm = true,
             UnservedAddresses = ["fd00::2"],
             ExpectsAsker = true,
         };
 
-        NodeSighting heard = Introduction.Read(Introduction.Describe(said, HandshakeRules.VersionMax));
+        PeerInfo heard = Introduction.Read(Introduction.Describe(said, HandshakeRules.MaxVersion));
 
-        Assert.True(FoundingList.AreEqual(said.Founders, heard.Founders!));
+        Assert.True(InitialCluster.AreEqual(said.Founders, heard.Founders!));
         Assert.Equal(said.UnservedAddresses, heard.UnservedAddresses);
         Assert.Equal(said, heard with { Founders = said.Founders, UnservedAddresses = said.UnservedAddresses });
     }
@@ -82,7 +82,7 @@ public sealed class PeerInquiryTests
     [InlineData("n4", NodeStage.Formed, 2UL, 0UL, "of cluster 0000000000000002")]
     public void JudgeNew_EachAnswer_AcceptsOnlyAnEmptyNode(string name, NodeStage stage, ulong cluster, ulong instance, string? reason)
     {
-        NodeSighting found = new() { Name = name, Stage = stage, Life = 1, Cluster = new ClusterId(cluster), Instance = instance };
+        PeerInfo found = new() { Name = name, Stage = stage, Life = 1, Cluster = new ClusterId(cluster), Instance = instance };
 
         string? judged = MemberReachability.JudgeNew(found, "n4", instance: 7, new ClusterId(1));
 

@@ -3,11 +3,12 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Node;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Formation;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
-using RaftStore.Server.Joining;
+using RaftStore.Raft.Membership;
+using RaftStore.Server.Bootstrap;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Security;
 using RaftStore.Server.Tests.Support;
@@ -20,21 +21,21 @@ internal sealed class PeerNodeHarness : IDisposable
 {
     public static readonly ClusterId Cluster = new(0xC0FFEE);
 
-    private readonly PeerReception _reception;
+    private readonly PeerAcceptor _reception;
     private readonly PeerListener _listener;
 
-    private PeerNodeHarness(Configuration members, NodeId id, PeerLimits limits, Func<Member, string> addressOf, Func<PeerReception, PeerSockets,
+    private PeerNodeHarness(Configuration members, NodeId id, PeerLimits limits, Func<Member, string> addressOf, Func<PeerAcceptor, PeerSockets,
         PeerListener> listen, TlsFiles? certificates, string[] trusted)
     {
         PeerSockets sockets = new(Meter, certificates) { TrustedNames = trusted };
         Applied = members;
         Member me = members.Find(id)!;
         PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress);
-        NodeIdentity identity = new(Cluster, id, me.Name, FormationState.Formed, members);
-        FormationExchange formation = new(self, members, identity, _ => Assert.Fail("a formed node wrote its identity"), member => [member.PeerAddress],
+        NodeIdentity identity = new(Cluster, id, me.Name, BootstrapPhase.Formed, members);
+        BootstrapClient formation = new(self, members, identity, _ => Assert.Fail("a formed node wrote its identity"), member => [member.PeerAddress],
             limits, sockets, NullLogger.Instance);
-        _reception = new PeerReception(self,
-            (_, _) => new NodeSighting { Name = me.Name, Stage = NodeStage.Formed, Life = 7, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
+        _reception = new PeerAcceptor(self,
+            (_, _) => new PeerInfo { Name = me.Name, Stage = NodeStage.Formed, Life = 7, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
             limits, sockets, NullLogger.Instance);
         _reception.Open(formation);
         _listener = listen(_reception, sockets);
@@ -142,20 +143,20 @@ internal sealed class PeerNodeHarness : IDisposable
     }
 
     /// <summary>The hello of a member to this node.</summary>
-    public PeerHello HelloFrom(uint id, PeerChannel channel)
+    public HandshakeRequest HelloFrom(uint id, PeerChannel channel)
     {
         PeerIdentity sender = new(Cluster, new NodeId(id), $"n{id}", $"http://n{id}", $"127.0.0.1:{id}");
         return HandshakeRules.MakeHello(sender, Transport.Members.Find(Transport.Self.Id)!, channel);
     }
 
     /// <summary>Reads the answer to a hello.</summary>
-    public static PeerWelcome ReadWelcome(Socket socket)
+    public static HandshakeResponse ReadWelcome(Socket socket)
     {
         byte[] header = new byte[HandshakeFrames.HeaderBytes];
         Fill(socket, header);
         byte[] message = new byte[BitConverter.ToInt32(header, 4)];
         Fill(socket, message);
-        return ProtobufMessages.TryParse<PeerWelcome>(message)!;
+        return ProtobufMessages.TryParse<HandshakeResponse>(message)!;
     }
 
     /// <summary>True once the other side has closed; anything it sent before is discarded.</summary>

@@ -4,6 +4,7 @@ using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Tests.Peers;
@@ -210,8 +211,8 @@ public sealed class PeerTransportTests
         for (int i = 0; i < 6; i++)
         {
             using Socket end = impostor.AcceptSocket();
-            PeerHello hello = ReadHello(end);
-            end.Send(HandshakeFrames.Encode(new PeerWelcome
+            HandshakeRequest hello = ReadHello(end);
+            end.Send(HandshakeFrames.Encode(new HandshakeResponse
             {
                 Version = 1,
                 ClusterId = hello.ClusterId + (misfit == "cluster" ? 1u : 0),
@@ -255,19 +256,19 @@ public sealed class PeerTransportTests
     private static Socket WelcomeAndStopReading(TcpListener listener)
     {
         Socket end = listener.AcceptSocket();
-        PeerHello hello = ReadHello(end);
-        end.Send(HandshakeFrames.Encode(new PeerWelcome { Version = 1, ClusterId = hello.ClusterId, NodeId = hello.TargetId, Name = hello.TargetName }));
+        HandshakeRequest hello = ReadHello(end);
+        end.Send(HandshakeFrames.Encode(new HandshakeResponse { Version = 1, ClusterId = hello.ClusterId, NodeId = hello.TargetId, Name = hello.TargetName }));
         return end;
     }
 
-    private static PeerHello ReadHello(Socket end)
+    private static HandshakeRequest ReadHello(Socket end)
     {
         end.ReceiveTimeout = 30_000;
         byte[] header = new byte[HandshakeFrames.HeaderBytes];
         Assert.Equal(header.Length, end.Receive(header));
         byte[] message = new byte[BitConverter.ToInt32(header, 4)];
         Assert.Equal(message.Length, end.Receive(message));
-        return ProtobufMessages.TryParse<PeerHello>(message)!;
+        return ProtobufMessages.TryParse<HandshakeRequest>(message)!;
     }
 
     private static void Stop(PeerNodeHarness[] nodes)

@@ -12,7 +12,7 @@ public sealed class SendQueueTests
     [InlineData(100_000)]
     public void Queue_PartialSends_SendEveryByteOnceInOrder(int takenBytes)
     {
-        SendQueue queue = new(bytesMax: 1 << 20);
+        SendQueue queue = new(maxBytes: 1 << 20);
         List<byte> expected = [];
         for (int i = 0; i < 20; i++)
         {
@@ -27,7 +27,7 @@ public sealed class SendQueueTests
         while (queue.Count > 0)
         {
             queue.Gather(pieces);
-            Assert.InRange(pieces.Count, 1, PeerSocket.GatherMax);
+            Assert.InRange(pieces.Count, 1, PeerSocket.MaxGather);
             byte[] gathered = [.. pieces.SelectMany(piece => piece)];
             int count = Math.Min(takenBytes, gathered.Length);
             sent.AddRange(gathered[..count]);
@@ -41,7 +41,7 @@ public sealed class SendQueueTests
     [Fact]
     public void Queue_Full_RefusesUntilThereIsRoom()
     {
-        SendQueue queue = new(bytesMax: 100);
+        SendQueue queue = new(maxBytes: 100);
         Assert.True(queue.TryAdd(TestFrames.Whole(60, 1)));
         Assert.True(queue.TryAdd(TestFrames.Whole(40, 2)));
         Assert.False(queue.TryAdd(TestFrames.Whole(16, 3)));
@@ -54,7 +54,7 @@ public sealed class SendQueueTests
     [Fact]
     public void Queue_FrameAboveTheLimit_WaitsAlone()
     {
-        SendQueue queue = new(bytesMax: 100);
+        SendQueue queue = new(maxBytes: 100);
 
         Assert.True(queue.TryAdd(TestFrames.Whole(1000, 1)));
         Assert.False(queue.TryAdd(TestFrames.Whole(16, 2)));
@@ -63,7 +63,7 @@ public sealed class SendQueueTests
     [Fact]
     public void Queue_Cleared_IsEmpty()
     {
-        SendQueue queue = new(bytesMax: 1000);
+        SendQueue queue = new(maxBytes: 1000);
         queue.TryAdd(TestFrames.Whole(50, 1));
         queue.TryAdd(TestFrames.Whole(50, 2));
         queue.Advance(20);

@@ -6,11 +6,11 @@ namespace RaftStore.Server.Tests.Peers;
 public sealed class SmallPartsTests
 {
     [Fact]
-    public void GuestPace_TooManyFrames_WaitsForTheNextSecond()
+    public void NonMemberThrottle_TooManyFrames_WaitsForTheNextSecond()
     {
-        GuestPace pace = new();
+        NonMemberThrottle pace = new();
         Assert.Equal(0, pace.WaitMs(5000));
-        for (int i = 0; i < GuestPace.FramesMax; i++)
+        for (int i = 0; i < NonMemberThrottle.MaxFrames; i++)
         {
             Assert.Equal(0, pace.WaitMs(5400));
             pace.Count();
@@ -21,9 +21,9 @@ public sealed class SmallPartsTests
     }
 
     [Fact]
-    public void RedialDelay_Repeated_DoublesUpToTheMaximum()
+    public void Backoff_Repeated_DoublesUpToTheMaximum()
     {
-        RedialDelay delay = new(minMs: 50, maxMs: 1000, draw: () => 0);
+        Backoff delay = new(minMs: 50, maxMs: 1000, draw: () => 0);
 
         Assert.Equal([50, 100, 200, 400, 800, 1000, 1000], Enumerable.Range(0, 7).Select(_ => delay.Next()));
         delay.Reset();
@@ -31,10 +31,10 @@ public sealed class SmallPartsTests
     }
 
     [Fact]
-    public void RedialDelay_AnyRandomNumber_IsBetweenHalfAndFull()
+    public void Backoff_AnyRandomNumber_IsBetweenHalfAndFull()
     {
         Random random = new(1);
-        RedialDelay delay = new(minMs: 50, maxMs: 1000, random.NextDouble);
+        Backoff delay = new(minMs: 50, maxMs: 1000, random.NextDouble);
         int wholeMs = 50;
         for (int i = 0; i < 20; i++)
         {
@@ -44,9 +44,9 @@ public sealed class SmallPartsTests
     }
 
     [Fact]
-    public void LogGate_ManyLines_PassesFewAndCountsTheRest()
+    public void LogThrottle_ManyLines_PassesFewAndCountsTheRest()
     {
-        LogGate gate = new(intervalMs: 1000);
+        LogThrottle gate = new(intervalMs: 1000);
 
         Assert.True(gate.TryPass(nowMs: 5, out int held));
         Assert.Equal(0, held);

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
 
 namespace RaftStore.Server.Tests.Peers;
 

@@ -1,7 +1,9 @@
 using RaftStore.Kv;
-using RaftStore.Node;
-using RaftStore.Node.Formation;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Recovery;
 using RaftStore.Storage;
 
@@ -15,13 +17,13 @@ public sealed class RecoveryReportTests
     [InlineData(14, "Every entry here is known to be committed.")]
     public void Write_LastEntriesInDoubt_CountsThem(long commitIndex, string said)
     {
-        Configuration members = FoundingList.Create([("n1", "127.0.0.1:7500")]);
+        Configuration members = InitialCluster.Create([("n1", "127.0.0.1:7500")]);
         KvStore store = new();
         store.Apply(1, clusterTimeMs: 1, PutCommand.Encode("a"u8, "1"u8));
         store.Publish();
-        SurvivingState state = new()
+        QuorumLossRecovery state = new()
         {
-            Identity = new NodeIdentity(new ClusterId(1), new NodeId(1), "n1", FormationState.Formed, members),
+            Identity = new NodeIdentity(new ClusterId(1), new NodeId(1), "n1", BootstrapPhase.Formed, members),
             Members = members,
             Term = 1,
             Snapshot = EntryId.Zero,

@@ -1,6 +1,7 @@
 using RaftStore.Node;
-using RaftStore.Node.Formation;
+using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Tests.Service;
@@ -8,18 +9,18 @@ namespace RaftStore.Server.Tests.Service;
 public sealed class MemberProblemsTests
 {
     /// <summary>Two lines of a terminal, less what <c>kvctl member replace</c> says before it.</summary>
-    private const int CharactersMax = 124;
+    private const int MaxCharacters = 124;
 
     // Defect: kvctl showed many of these on three or four lines.
     [Fact]
     public void Detail_EachRefusal_FitsTwoLinesOfATerminal()
     {
-        Configuration members = FoundingList.Create([("n1", "127.0.0.1:7500")]);
+        Configuration members = InitialCluster.Create([("n1", "127.0.0.1:7500")]);
         foreach (AdminResult result in Enum.GetValues<AdminResult>())
         {
             if (MemberProblems.Of(new AdminOutcome(result, new NodeId(1)), members) is { } problem)
             {
-                Assert.True(problem.Detail.Length <= CharactersMax, $"{result} has {problem.Detail.Length} characters: {problem.Detail}");
+                Assert.True(problem.Detail.Length <= MaxCharacters, $"{result} has {problem.Detail.Length} characters: {problem.Detail}");
             }
         }
     }

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
-using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Tests.Service;

@@ -5,7 +5,7 @@ using System.Net.Http.Headers;
 using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Tests.Service;

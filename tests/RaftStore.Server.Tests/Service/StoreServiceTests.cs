@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
@@ -34,7 +35,7 @@ public sealed class StoreServiceTests(OneNode node)
     [Fact]
     public async Task Write_EmptyOrTooLongKey_IsRefused()
     {
-        byte[] tooLong = new byte[KvCommand.KeyBytesMax + 1];
+        byte[] tooLong = new byte[KvCommand.MaxKeyBytes + 1];
 
         Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new PutCommand([], "1"u8))).Problem?.Type);
         Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new DeleteCommand(tooLong))).Problem?.Type);
@@ -42,8 +43,8 @@ public sealed class StoreServiceTests(OneNode node)
     }
 
     [Theory]
-    [InlineData(OneNode.ValueBytesMax + 1)]
-    [InlineData(KvCommand.ValueBytesMax + 1)]
+    [InlineData(OneNode.MaxValueBytes + 1)]
+    [InlineData(KvCommand.MaxValueBytes + 1)]
     public async Task Write_ValueAboveTheNodesLimit_IsRefused(int valueBytes)
     {
         ChangeOutcome outcome = await _store.WriteAsync(Call, new PutCommand(Encoding.UTF8.GetBytes(OneNode.Key()), new byte[valueBytes]));
@@ -66,7 +67,7 @@ public sealed class StoreServiceTests(OneNode node)
     {
         ServiceCall brief = Call with { DeadlineMs = NowMs + 50 };
 
-        ReadOutcome read = await _store.ReadAsync(brief, new ReadTerms(IsStale: true, MinRevision: long.MaxValue));
+        ReadOutcome read = await _store.ReadAsync(brief, new ReadConstraints(IsStale: true, MinRevision: long.MaxValue));
 
         Assert.Equal(ProblemType.Timeout, read.Problem?.Type);
         Assert.True(NowMs >= brief.DeadlineMs);

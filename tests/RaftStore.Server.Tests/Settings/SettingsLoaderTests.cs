@@ -25,8 +25,8 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal("127.0.0.1:7500", settings.PeerAdvertise);
         Assert.Equal((100, 1000, 2000, 5000),
             (settings.HeartbeatMs, settings.LowerElectionTimeoutMs, settings.UpperElectionTimeoutMs, settings.RequestTimeoutMs));
-        Assert.Equal((16 << 20, 256L << 20), (settings.ValueBytesMax, settings.SnapshotLogBytes));
-        Assert.Equal((0, 16_384), (settings.RequestsPerSecond, settings.ConnectionsMax));
+        Assert.Equal((16 << 20, 256L << 20), (settings.MaxValueBytes, settings.SnapshotLogBytes));
+        Assert.Equal((0, 16_384), (settings.RequestsPerSecond, settings.MaxConnections));
         Assert.Empty(settings.AllowedHosts);
         Assert.False(settings.IsInsecure);
     }
@@ -70,7 +70,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal(["x.example", "*"], settings.AllowedHosts.AsEnumerable());
         Assert.Equal((1000, 60_000, 120_000, 250),
             (settings.HeartbeatMs, settings.LowerElectionTimeoutMs, settings.UpperElectionTimeoutMs, settings.RequestTimeoutMs));
-        Assert.Equal((2 << 20, 1L << 30, 7, 9), (settings.ValueBytesMax, settings.SnapshotLogBytes, settings.RequestsPerSecond, settings.ConnectionsMax));
+        Assert.Equal((2 << 20, 1L << 30, 7, 9), (settings.MaxValueBytes, settings.SnapshotLogBytes, settings.RequestsPerSecond, settings.MaxConnections));
         Assert.True(settings.IsInsecure);
     }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;

@@ -1,7 +1,8 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Raft;
 using RaftStore.Server.Startup;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Startup;
 

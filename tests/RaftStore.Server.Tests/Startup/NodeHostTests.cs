@@ -4,7 +4,7 @@ using RaftStore.Raft;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Startup;
 

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
 

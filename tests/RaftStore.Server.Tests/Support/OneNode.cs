@@ -8,7 +8,7 @@ namespace RaftStore.Server.Tests.Support;
 public sealed class OneNode : IAsyncLifetime
 {
     /// <summary>The value of <c>--value-limit</c>.</summary>
-    public const int ValueBytesMax = 100_000;
+    public const int MaxValueBytes = 100_000;
 
     private TestServer? _server;
 
@@ -19,7 +19,7 @@ public sealed class OneNode : IAsyncLifetime
     internal TestServer Server => _server ?? throw new InvalidOperationException("Not started.");
 
     public async Task InitializeAsync()
-        => _server = await TestServer.StartReadyAsync(("name", "solo"), ("value-limit", $"{ValueBytesMax}"), ("allowed-hosts", "store.example"));
+        => _server = await TestServer.StartReadyAsync(("name", "solo"), ("value-limit", $"{MaxValueBytes}"), ("allowed-hosts", "store.example"));
 
     public async Task DisposeAsync() => await Server.DisposeAsync();
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using RaftStore.Server.Http;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Tests.Support;

@@ -1,4 +1,6 @@
-using RaftStore.Storage;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Tests.Disk;
 

@@ -1,3 +1,7 @@
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Time;
+
 namespace RaftStore.Simulation.Tests.Disk;
 
 /// <summary>Compares the file, which shares its sectors, with one that copies everything.</summary>

@@ -1,5 +1,8 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Founding;
+using RaftStore.Simulation.Network;
 
 namespace RaftStore.Simulation.Tests.Founding;
 
@@ -13,11 +16,11 @@ public sealed class FoundingTests
     private static readonly DiscoveryFaults Hard = new()
     {
         Spares = 3,
-        StartLateMsMax = 2_000,
+        MaxStartLateMs = 2_000,
         NameMissingPerMille = 50,
         NameStalePerMille = 50,
         NameFailedPerMille = 50,
-        NameLateMsMax = 200,
+        MaxNameLateMs = 200,
         CutEveryMs = 20_000,
         CrashEveryMs = 20_000,
         WipeEveryMs = 20_000,

@@ -1,5 +1,15 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.World;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Tests.Invariants;
 
@@ -142,7 +152,7 @@ public sealed class PlatterReaderTests
         using DataDirectory directory = DataDirectory.Open(_disk, SimulatedMachine.DataPath);
         if (directory.Identity is null)
         {
-            directory.WriteIdentity(new NodeIdentity(Cluster, new NodeId(1), "n1", FormationState.Formed, Members));
+            directory.WriteIdentity(new NodeIdentity(Cluster, new NodeId(1), "n1", BootstrapPhase.Formed, Members));
         }
 
         WriteAheadLog log = WriteAheadLog.Open(_disk, directory.WalPath, Cluster, SimulatedMachine.Wal, EntryId.Zero, out recovered);

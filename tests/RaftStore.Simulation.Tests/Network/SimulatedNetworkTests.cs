@@ -1,5 +1,7 @@
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tests.Network;
 
@@ -98,7 +100,7 @@ public sealed class SimulatedNetworkTests
     [Fact]
     public void OrderedNetwork_OneConnection_KeepsOrder()
     {
-        _network.Faults = new NetworkFaults(LossPerMille: 100, ReplayPerMille: 0, DelayUsMax: 50_000, SlowPerMille: 50, IsOrdered: true);
+        _network.Faults = new NetworkFaults(LossPerMille: 100, ReplayPerMille: 0, MaxDelayUs: 50_000, SlowPerMille: 50, IsOrdered: true);
         for (int mark = 0; mark < 200; mark++)
         {
             Send(One, Two, mark);
@@ -114,7 +116,7 @@ public sealed class SimulatedNetworkTests
     [Fact]
     public void OrderedNetwork_Reconnected_NewFramesMayOvertakeOldOnes()
     {
-        _network.Faults = new NetworkFaults(LossPerMille: 0, ReplayPerMille: 0, DelayUsMax: 50_000, SlowPerMille: 0, IsOrdered: true);
+        _network.Faults = new NetworkFaults(LossPerMille: 0, ReplayPerMille: 0, MaxDelayUs: 50_000, SlowPerMille: 0, IsOrdered: true);
         for (int mark = 0; mark < 100; mark++)
         {
             Send(One, Two, mark);
@@ -130,7 +132,7 @@ public sealed class SimulatedNetworkTests
     [Fact]
     public void Replay_HalfOfFrames_ArriveTwice()
     {
-        _network.Faults = new NetworkFaults(LossPerMille: 0, ReplayPerMille: 500, DelayUsMax: 1000, SlowPerMille: 0);
+        _network.Faults = new NetworkFaults(LossPerMille: 0, ReplayPerMille: 500, MaxDelayUs: 1000, SlowPerMille: 0);
         for (int mark = 0; mark < 200; mark++)
         {
             Send(One, Two, mark);

@@ -1,7 +1,11 @@
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Tests.Recovery;
 

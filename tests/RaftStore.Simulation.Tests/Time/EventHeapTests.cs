@@ -1,3 +1,5 @@
+using RaftStore.Simulation.Time;
+
 namespace RaftStore.Simulation.Tests.Time;
 
 public sealed class EventHeapTests

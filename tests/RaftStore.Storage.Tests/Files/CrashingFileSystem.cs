@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Tests;
 

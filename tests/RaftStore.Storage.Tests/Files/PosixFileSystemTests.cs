@@ -1,5 +1,8 @@
 using System.Runtime.Versioning;
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 

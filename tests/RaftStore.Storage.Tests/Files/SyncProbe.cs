@@ -1,5 +1,7 @@
 using System.Globalization;
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 

@@ -1,5 +1,10 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Fuzzing;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests.Fuzzing;
 
@@ -30,7 +35,7 @@ public sealed class FileFuzzTests
             bytes => Open(driver.Disk, Segment, [.. bytes, .. new byte[Math.Max(0, length - bytes.Length)]]),
             Seals.Segment,
             FileInputs,
-            allocatedBytesMax: 8 << 20).Run();
+            maxAllocatedBytes: 8 << 20).Run();
 
         Assert.True(places.Count >= 8, string.Join('\n', places));
     }
@@ -47,7 +52,7 @@ public sealed class FileFuzzTests
         string path = $"{LogDriver.Directory}/{name}";
         IReadOnlyDictionary<string,
             int> places = Fuzzer.Of(seed, [driver.Disk.Content(path)], bytes => Open(driver.Disk, path, bytes), Seals.Slots, FileInputs,
-            allocatedBytesMax: 8 << 20).Run();
+            maxAllocatedBytes: 8 << 20).Run();
 
         Assert.True(places.Count >= 2, string.Join('\n', places));
     }
@@ -78,7 +83,7 @@ public sealed class FileFuzzTests
             },
             Seals.Snapshot,
             FileInputs,
-            allocatedBytesMax: 8 << 20).Run();
+            maxAllocatedBytes: 8 << 20).Run();
 
         Assert.True(places.Count >= 8, string.Join('\n', places));
     }
@@ -87,7 +92,7 @@ public sealed class FileFuzzTests
     public void Identities_AnyBytes_AreReadOrRefused()
     {
         Configuration founders = new([new Member(new NodeId(1), "n1", "h1:1", ""), new Member(new NodeId(2), "n2", "h2:2", "")]);
-        byte[] sample = IdentityFile.Encode(new NodeIdentity(new ClusterId(5), new NodeId(1), "n1", FormationState.Formed, founders));
+        byte[] sample = IdentityFile.Encode(new NodeIdentity(new ClusterId(5), new NodeId(1), "n1", BootstrapPhase.Formed, founders));
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             24,
             [sample],

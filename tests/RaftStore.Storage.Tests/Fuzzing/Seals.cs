@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests.Fuzzing;
 

@@ -1,4 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Storage.Tests;
 
@@ -59,11 +62,11 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void Blocks_Reordered_AreRefused()
     {
-        byte[] block = SnapshotStoreTests.Content(SnapshotFormat.BlockBytesMax);
+        byte[] block = SnapshotStoreTests.Content(SnapshotFormat.MaxBlockBytes);
         CrashingFileSystem disk = Holding(42, [.. block, .. block.Select(value => (byte)(value ^ 0xFF))], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         byte[] content = disk.Content(path);
-        int blockBytes = SnapshotFormat.BlockHeaderBytes + SnapshotFormat.BlockBytesMax;
+        int blockBytes = SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes;
         int start = content.Length - SnapshotFormat.TrailerBytes - (2 * blockBytes);
         byte[] first = content[start..(start + blockBytes)];
         content.AsSpan(start + blockBytes, blockBytes).CopyTo(content.AsSpan(start));

@@ -1,4 +1,6 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 using static RaftStore.Storage.Tests.SnapshotDamageTests;
 
 namespace RaftStore.Storage.Tests;
@@ -108,7 +110,7 @@ public sealed class SnapshotReceivingTests
             if (line.StartsWith("pwrite", StringComparison.Ordinal))
             {
                 unsynced += int.Parse(line[(line.LastIndexOf('+') + 1)..], System.Globalization.CultureInfo.InvariantCulture);
-                Assert.InRange(unsynced, 0, GrowingFile.UnsyncedBytesMax);
+                Assert.InRange(unsynced, 0, GrowingFile.MaxUnsyncedBytes);
             }
             else if (line.StartsWith("fdatasync", StringComparison.Ordinal))
             {

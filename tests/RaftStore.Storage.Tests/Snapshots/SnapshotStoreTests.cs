@@ -1,5 +1,8 @@
 using System.Buffers;
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Storage.Tests;
 

@@ -1,4 +1,6 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
@@ -38,7 +40,7 @@ public sealed class FailedSyncTests
             driver.Disk.Restart();
             using (DurableEndFile durable = DurableEndFile.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster))
             {
-                ScannedLog scanned = LogScanner.Scan(driver.Disk, LogDriver.Directory, LogDriver.Cluster, durable.Value, wantedAfter: 0, termMax: 1,
+                ScannedLog scanned = LogScanner.Scan(driver.Disk, LogDriver.Directory, LogDriver.Cluster, durable.Value, wantedAfter: 0, maxTerm: 1,
                     markStepBytes: 1);
                 driver.Disk.DropCaches();
                 if (Record.Exception(

@@ -1,4 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
@@ -7,7 +10,7 @@ internal sealed class LogDriver
 {
     public const string Directory = "wal";
     public static readonly ClusterId Cluster = new(0x1122334455667788);
-    public static readonly WalOptions Small = new() { SegmentBytes = 64 << 10, RecycledSegmentsMax = 1 };
+    public static readonly WalOptions Small = new() { SegmentBytes = 64 << 10, MaxRecycledSegments = 1 };
 
     private long _token;
 
@@ -105,7 +108,7 @@ internal sealed class LogDriver
         List<EntryBatch> committed = [];
         try
         {
-            RecoveredLog rest = WriteAheadLog.Read(disk, Directory, Cluster, options, snapshot, new LogIntake(committed.Add, (_, _) => { }));
+            RecoveredLog rest = WriteAheadLog.Read(disk, Directory, Cluster, options, snapshot, new ReplaySink(committed.Add, (_, _) => { }));
             Assert.DoesNotContain(rest.Batches, batch => batch.LastIndex <= rest.CommitIndex);
             return Describe([.. committed, .. rest.Batches]);
         }

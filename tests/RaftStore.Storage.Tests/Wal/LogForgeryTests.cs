@@ -1,6 +1,9 @@
 using System.Buffers.Binary;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
 using RaftStore.Storage.Tests.Fuzzing;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
@@ -72,7 +75,7 @@ public sealed class LogForgeryTests
 
     [Theory]
     [InlineData(uint.MaxValue)]
-    [InlineData((uint)EntryBatch.LengthBytesMax + 1)]
+    [InlineData((uint)EntryBatch.MaxLengthBytes + 1)]
     [InlineData(44u)]
     [InlineData(0u)]
     public void Length_Impossible_RefusedWithoutAllocating(uint bodyBytes)

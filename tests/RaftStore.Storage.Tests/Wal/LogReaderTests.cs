@@ -1,5 +1,8 @@
 using System.Runtime.Versioning;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
@@ -199,5 +202,5 @@ public sealed class LogReaderTests
         }
     }
 
-    private static WalOptions Keeping(long bytes) => new() { SegmentBytes = 64 << 10, RecycledSegmentsMax = 1, KeptBytesMax = bytes };
+    private static WalOptions Keeping(long bytes) => new() { SegmentBytes = 64 << 10, MaxRecycledSegments = 1, MaxKeptBytes = bytes };
 }

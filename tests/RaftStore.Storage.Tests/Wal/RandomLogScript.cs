@@ -1,4 +1,6 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 

@@ -1,3 +1,5 @@
+using RaftStore.Storage.Wal;
+
 namespace RaftStore.Storage.Tests;
 
 public sealed class RecoveryTableTests

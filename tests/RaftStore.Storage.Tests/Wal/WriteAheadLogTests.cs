@@ -1,4 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
@@ -78,7 +81,7 @@ public sealed class WriteAheadLogTests
         List<(int Segment, long Committed)> begun = [];
         using WriteAheadLog log = WriteAheadLog.Open(
             driver.Disk, LogDriver.Directory, LogDriver.Cluster, LogDriver.Small, EntryId.Zero, out RecoveredLog rest,
-                new LogIntake(batch => committed.Add(batch.FirstIndex), (segment, _) => begun.Add((segment, committed.Count))));
+                new ReplaySink(batch => committed.Add(batch.FirstIndex), (segment, _) => begun.Add((segment, committed.Count))));
 
         Assert.Equal(Enumerable.Range(1, 298).Select(index => (long)index), committed);
         Assert.Equal("[299..299]/1 [300..300]/1", LogDriver.Describe(rest.Batches));
@@ -100,7 +103,7 @@ public sealed class WriteAheadLogTests
 
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
             () => WriteAheadLog.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster, LogDriver.Small, EntryId.Zero, out _,
-                new LogIntake(_ => { }, (_, _) => { })));
+                new ReplaySink(_ => { }, (_, _) => { })));
 
         Assert.Contains("was committed", refusal.Message, StringComparison.Ordinal);
     }

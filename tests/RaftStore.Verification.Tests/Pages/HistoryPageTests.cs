@@ -43,7 +43,7 @@ public sealed class HistoryPageTests
     {
         Operation[] history = [.. Enumerable.Range(0, 10).Select(i => Put(i, Rude, $"v{i}", 0, 100)), Get(1, Rude, "v3", 101, 102),
             Get(1, Rude, "v4", 103, 104)];
-        string page = HistoryPage.Write("A try", LinearizabilityChecker.Check(history, new CheckOptions { StepsMax = 5 }), history, 0);
+        string page = HistoryPage.Write("A try", LinearizabilityChecker.Check(history, new CheckOptions { MaxSteps = 5 }), history, 0);
         Assert.Contains("<span>not decided</span>", page, StringComparison.Ordinal);
         Assert.Contains("Gave up on &lt;script&gt;", page, StringComparison.Ordinal);
     }

@@ -15,7 +15,7 @@ internal sealed record SimulatedLoad(int Clients, int Keys, int Operations, int 
     public bool HasRanges { get; init; }
 
     /// <summary>Maximum duration of a request.</summary>
-    public int LatencyMax { get; init; } = 1000;
+    public int MaxLatency { get; init; } = 1000;
 }
 
 /// <summary>A correct store with real concurrency. Requests overlap, and each takes effect at a random moment between its start and its end. Requests with an
@@ -64,11 +64,11 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
         // Nobody checks whether an unknown range deletion affects all of its keys at once, so none is generated.
         bool isUnknown = request.IsWrite && !request.IsRange && random.Next(1000) < load.UnknownShare;
         Operation? answer = null;
-        int toEffect = random.Next(load.LatencyMax / 2);
-        int toAnswer = toEffect + 1 + random.Next(load.LatencyMax / 2);
+        int toEffect = random.Next(load.MaxLatency / 2);
+        int toAnswer = toEffect + 1 + random.Next(load.MaxLatency / 2);
         if (!isUnknown || random.Next(2) == 0)
         {
-            At(isUnknown ? random.Next(load.LatencyMax * 5) : toEffect, () => answer = Apply(request));
+            At(isUnknown ? random.Next(load.MaxLatency * 5) : toEffect, () => answer = Apply(request));
         }
 
         At(toAnswer, () =>

@@ -1,0 +1,30 @@
+namespace RaftStore.Kv.Auth;
+
+/// <summary>What somebody may do with the cluster, in addition to reading and writing keys.</summary>
+[Flags]
+public enum AdminPermissions : byte
+{
+    /// <summary>Nothing.</summary>
+    None = 0,
+
+    /// <summary>Change members, and move leadership.</summary>
+    Members = 1 << 0,
+
+    /// <summary>Read and change the cluster's settings, and compact the history.</summary>
+    Settings = 1 << 1,
+
+    /// <summary>Read and change users, roles and tokens. Whoever may do that can give themselves every other right.</summary>
+    Auth = 1 << 2,
+
+    /// <summary>Download all data.</summary>
+    Snapshot = 1 << 3,
+
+    /// <summary>Read the metrics.</summary>
+    Metrics = 1 << 4,
+
+    /// <summary>Inject faults.</summary>
+    Faults = 1 << 5,
+
+    /// <summary>All of these.</summary>
+    All = Members | Settings | Auth | Snapshot | Metrics | Faults,
+}

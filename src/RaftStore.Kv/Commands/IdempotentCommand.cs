@@ -1,0 +1,177 @@
+using System.Buffers.Binary;
+using System.Collections;
+using System.Text;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>Carries out another command, unless the same account has sent one with this key in the last <see cref="RememberedMs"/>: then its result is
+/// returned again. So a client can safely repeat a write whose outcome it does not know.</summary>
+/// <remarks>
+/// <code>
+///  0  kind 16, format 1, flags (1: a sequence number follows the key), 0
+///  4  u8   characters of the key, from 1 to 64
+///  5  the key, in visible ASCII
+///     i64  with flag 1: the client has the results of its session's keys up to this sequence number
+///     the other command
+/// </code>
+/// </remarks>
+public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
+{
+    /// <summary>The longest key.</summary>
+    public const int MaxKeyLength = 64;
+
+    /// <summary>How long a result is remembered, in milliseconds of cluster time.</summary>
+    public const long RememberedMs = 10 * 60 * 1000;
+
+    /// <summary>The longest result that is remembered, in bytes. Of a longer one, only that the command was carried out.</summary>
+    internal const int MaxResultBytes = 16 << 10;
+
+    private const int HeaderBytes = 5;
+    private const byte AcknowledgesFlag = 1;
+
+    private IdempotentCommand(string key, long acknowledged, ReadOnlySpan<byte> inner)
+    {
+        Key = key;
+        Acknowledged = acknowledged;
+        Inner = inner;
+    }
+
+    static byte ICommand<IdempotentCommand>.Kind => 16;
+
+    static int ICommand<IdempotentCommand>.Layer => 2;
+
+    internal string Key { get; }
+
+    /// <summary>0, or up to which sequence number the client needs no results any more.</summary>
+    internal long Acknowledged { get; }
+
+    internal ReadOnlySpan<byte> Inner { get; }
+
+    /// <summary>True if this can be a key.</summary>
+    public static bool IsKey(string text) => text.Length is >= 1 and <= MaxKeyLength && text.All(character => character is > ' ' and <= '~');
+
+    /// <summary>Gives a key to an encoded command.</summary>
+    /// <param name="acknowledged">For a key of a session: the client has the results up to this sequence number, which is below the key's. 0 for none.</param>
+    public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
+    {
+        byte[] once = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
+        CommandLayout.WriteStart(once, 16);
+        once[4] = (byte)key.Length;
+        if (acknowledged > 0)
+        {
+            once[2] = AcknowledgesFlag;
+            BinaryPrimitives.WriteInt64LittleEndian(once.AsSpan(HeaderBytes + key.Length), acknowledged);
+        }
+
+        return once;
+    }
+
+    static bool ICommand<IdempotentCommand>.MayGrow(ReadOnlySpan<byte> bytes) => !TryRead(bytes, out IdempotentCommand command) || KvCommand.MayGrow(command.Inner);
+
+    static bool ICommand<IdempotentCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) =>
+        TryRead(bytes, out IdempotentCommand command) && KvCommand.MayBeExpensive(command.Inner);
+
+    static string? ICommand<IdempotentCommand>.Read(ReadOnlySpan<byte> bytes, out IdempotentCommand command) =>
+        TryRead(bytes, out command) ? CommandWrapping.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
+
+    /// <remarks>A remembered result reveals as much as a new one, so it needs the same permissions.</remarks>
+    bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions rights, KvState? state)
+        => rights.IsKnown && (state is { Rules: < RulesVersion.V2 } || KvCommand.IsAllowed(Inner, rights));
+
+    KvResult ICommand<IdempotentCommand>.Apply(AppliedEntry entry)
+    {
+        KvState state = entry.State;
+
+        // The same request of somebody else is another one: its result is not for them.
+        UInt128 digest = unchecked(Hash128.Of(Inner) + (ulong)state.Account);
+        long forgottenMs = state.ClusterTimeMs - RememberedMs;
+        state.Results.ForgetUpTo(forgottenMs);
+
+        // In this order: finding a result that is too old forgets it, and that settles a session's key.
+        IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
+        RememberedResult? found = state.Results.Find(key, forgottenMs);
+        if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
+        {
+            // The first attempt came before the upgrade to rules version 2.
+            found = old;
+        }
+
+        bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, entry.Rights, key.Account, ofSession, Acknowledged);
+        if (found is { } known)
+        {
+            return known.Digest == digest ? known.ToResult() : entry.Unchanged(KvStatus.KeyReused);
+        }
+
+        if (!isOpen)
+        {
+            return entry.Unchanged(KvStatus.SessionExpired);
+        }
+
+        if (state.Results.IsFullFor(key.Account, state.Rules >= RulesVersion.V3 ? state.Limits.EffectiveQuotaBytes : long.MaxValue))
+        {
+            return entry.Unchanged(KvStatus.TooManyKeys);
+        }
+
+        entry.GoOnWith(CarryOut(entry, key, digest, Inner.ToArray()));
+        return entry.Result;
+    }
+
+    /// <summary>Renews the key's session. False if it has ended, is somebody else's, or has settled the key.</summary>
+    private static bool IsOpen(KvState state, AccountPermissions rights, long account, SessionKey key, long acknowledged)
+    {
+        if (state.Leases.Find(key.Session) is not { IsOfOneKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
+        {
+            return false;
+        }
+
+        if (state.MayControlLease(session.Id, rights))
+        {
+            state.Leases.Renew(session, state.ClusterTimeMs);
+        }
+
+        state.Results.Settle(account, session, acknowledged);
+        return key.Sequence > state.Leases.Find(key.Session)!.SettledUpTo;
+    }
+
+    private static IEnumerator CarryOut(AppliedEntry entry, IdempotencyKey key, UInt128 digest, byte[] command)
+    {
+        entry.Result = CommandList.Find(command)!.Apply(command, entry);
+
+        // The command leaves the rest of its work to this pause.
+        yield return null;
+        if (entry.Result.Status is not (KvStatus.QuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated))
+        {
+            entry.State.Results.Add(new RememberedResult(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, Shorten(entry)));
+        }
+    }
+
+    /// <summary>What is remembered of an entry's result. Long results would soon fill the table.</summary>
+    private static KvResult Shorten(AppliedEntry entry) => entry.Result switch
+    {
+        var result when entry.State.Rules < RulesVersion.V2 => result.EncodedBytes <= MaxResultBytes ? result : entry.Unchanged(KvStatus.ResultForgotten),
+
+        // The response to a failed condition has the key's revision, but not its value.
+        { Status: KvStatus.ConditionFailed, Previous: { } item } result => result with { Previous = item with { Value = default } },
+        var result => result.LimitTo(MaxResultBytes),
+    };
+
+    private static bool TryRead(ReadOnlySpan<byte> bytes, out IdempotentCommand command)
+    {
+        command = default;
+        bool acknowledges = bytes.Length > HeaderBytes && bytes[2] == AcknowledgesFlag;
+        int numberBytes = acknowledges ? sizeof(long) : 0;
+        if (bytes.Length < HeaderBytes || bytes[2] > AcknowledgesFlag || bytes[3] != 0 || bytes.Length - HeaderBytes - numberBytes < bytes[4])
+        {
+            return false;
+        }
+
+        string key = Encoding.Latin1.GetString(bytes.Slice(HeaderBytes, bytes[4]));
+        ReadOnlySpan<byte> rest = bytes[(HeaderBytes + bytes[4])..];
+        long acknowledged = acknowledges ? BinaryPrimitives.ReadInt64LittleEndian(rest) : 0;
+        command = new IdempotentCommand(key, acknowledged, rest[numberBytes..]);
+        return IsKey(key) && (!acknowledges || (acknowledged > 0 && acknowledged < SessionKey.Parse(key)?.Sequence));
+    }
+}

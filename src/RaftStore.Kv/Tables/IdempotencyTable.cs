@@ -1,0 +1,256 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv.Tables;
+
+/// <summary>The results of commands that had an idempotency key. A result is never forgotten early: a full table takes no further keys.</summary>
+/// <param name="leases">Notes which keys of a session are settled: those whose results are forgotten.</param>
+internal sealed class IdempotencyTable(LeaseTable leases) : Table
+{
+    /// <summary>Maximum number of results.</summary>
+    internal const int MaxCount = 1_000_000;
+
+    /// <summary>Maximum bytes of results. The last one may exceed it.</summary>
+    internal const long MaxBytes = 256L << 20;
+
+    /// <summary>What the objects of one result take in memory besides its record, in bytes.</summary>
+    private const long ObjectBytes = 256;
+
+    /// <summary>How many old results each command with a key may forget: more than the one that it adds, so that the table gets shorter.</summary>
+    private const int ForgottenAtOnce = 8;
+
+    /// <summary>How many settled results one command looks for. Time forgets the others.</summary>
+    private const int SettledAtOnce = 1000;
+
+    private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
+    private readonly SortedDictionary<long, (int Count, long Bytes)> _usageByAccount = [];
+    private ImmutableSortedDictionary<long, RememberedResult> _results = ImmutableSortedDictionary<long, RememberedResult>.Empty;
+    private UInt128 _sum;
+    private long _storedBytes;
+    private IdempotencyView? _view;
+
+    /// <inheritdoc/>
+    internal override long StoredBytes => _storedBytes;
+
+    /// <summary>What rules version 3 counts towards the quota on top.</summary>
+    internal long ExtraBytes => _results.Count * ObjectBytes;
+
+    /// <summary>True if it takes no further keys from this account. Anonymous callers (account 0) may fill it.</summary>
+    /// <param name="quotaBytes">Records and objects may each take a sixteenth of this, but at least a mebibyte.</param>
+    internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
+    {
+        long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
+        long maxCount = Math.Min(Math.Max(quotaBytes / 16, 1 << 20) / ObjectBytes, MaxCount);
+        (int count, long bytes) = _usageByAccount.GetValueOrDefault(account);
+        return account == 0
+            ? _results.Count >= maxCount || _storedBytes >= maxBytes
+            : count >= Math.Max(1, ShareOf(maxCount, _results.Count)) || bytes >= ShareOf(maxBytes, _storedBytes);
+    }
+
+    internal override TableView Freeze() => _view ??= new IdempotencyView(_results, _sum);
+
+    /// <summary>Cluster time of the oldest result; <see cref="long.MaxValue"/> if there is none.</summary>
+    internal long OldestMs => _results.IsEmpty ? long.MaxValue : _results.First().Value.TimeMs;
+
+    /// <summary>The result for a key, or null. One that is too old is forgotten.</summary>
+    /// <param name="afterMs">Cluster time after which a result counts.</param>
+    internal RememberedResult? Find(IdempotencyKey key, long afterMs)
+    {
+        if (!_byKey.TryGetValue(key, out long index) || _results[index] is not { } result)
+        {
+            return null;
+        }
+
+        if (result.TimeMs > afterMs)
+        {
+            return result;
+        }
+
+        Remove(result);
+        return null;
+    }
+
+    internal void Add(RememberedResult result)
+    {
+        _byKey.Add(result.Key, result.Index);
+        _results = _results.Add(result.Index, result);
+        Count(result, 1);
+    }
+
+    /// <summary>Forgets results up to this cluster time, the oldest first.</summary>
+    internal void ForgetUpTo(long timeMs, int maxCount = ForgottenAtOnce)
+    {
+        for (int i = 0; i < maxCount && OldestMs <= timeMs; i++)
+        {
+            Remove(_results.First().Value);
+        }
+    }
+
+    /// <summary>Settles a session's keys up to this sequence number, and forgets their results.</summary>
+    internal void Settle(long account, KvLease session, long upTo)
+    {
+        leases.Settle(session.Id, upTo);
+        for (long sequence = upTo; sequence > Math.Max(session.SettledUpTo, upTo - SettledAtOnce); sequence--)
+        {
+            if (_byKey.TryGetValue(new IdempotencyKey(account, new SessionKey(session.Id, sequence).ToString()), out long index))
+            {
+                Remove(_results[index]);
+            }
+        }
+    }
+
+    internal override bool TryRestore(ReadOnlySpan<byte> record)
+    {
+        if (RememberedResult.Read(record) is not { } result || _byKey.ContainsKey(result.Key) || _results.ContainsKey(result.Index))
+        {
+            return false;
+        }
+
+        Add(result);
+        return true;
+    }
+
+    /// <summary>An account may hold as much as is still free: the dynamic threshold of Choudhury and Hahne (1998). So one takes at most half. A small share is
+    /// guaranteed however many are greedy; all guarantees together are one more <paramref name="capacity"/>.</summary>
+    private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
+
+    private void Remove(RememberedResult result)
+    {
+        // By now the session's id may belong to another account.
+        if (SessionKey.Parse(result.Key.Text) is { } key && leases.Find(key.Session) is { } session
+            && (result.Key.Account == 0 || session.Owner == 0 || session.Owner == result.Key.Account))
+        {
+            leases.Settle(key.Session, key.Sequence);
+        }
+
+        _byKey.Remove(result.Key);
+        _results = _results.Remove(result.Index);
+        Count(result, -1);
+    }
+
+    private void Count(RememberedResult result, int sign)
+    {
+        UInt128 hash = Hash128.Of(result.Record);
+        _sum = unchecked(sign > 0 ? _sum + hash : _sum - hash);
+        long addedBytes = sign * (SnapshotFormat.RecordHeaderBytes + result.Record.Length);
+        _storedBytes += addedBytes;
+        _view = null;
+
+        (int count, long bytes) = _usageByAccount.GetValueOrDefault(result.Key.Account);
+        _usageByAccount[result.Key.Account] = (count + sign, bytes + addedBytes);
+        if (count + sign == 0)
+        {
+            _usageByAccount.Remove(result.Key.Account);
+        }
+    }
+}
+
+/// <summary>An idempotency key, and the account that it belongs to.</summary>
+/// <param name="Account">0 for anonymous callers, and for everybody under rules version 1.</param>
+/// <param name="Text">The key as the client sent it; it has no spaces.</param>
+internal readonly record struct IdempotencyKey(long Account, string Text) : IComparable<IdempotencyKey>
+{
+    /// <summary>Reads the form of <see cref="ToString"/>; null if it is malformed.</summary>
+    internal static IdempotencyKey? Parse(string stored)
+    {
+        IdempotencyKey key = stored.Split(' ') is [string number, string text]
+            && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long account) ? new(account, text) : new(0, stored);
+        return IdempotentCommand.IsKey(key.Text) ? key : null;
+    }
+
+    /// <summary>The form in snapshots: <c>ACCOUNT KEY</c>, or only the key for account 0.</summary>
+    public override string ToString() => Account == 0 ? Text : string.Create(CultureInfo.InvariantCulture, $"{Account} {Text}");
+
+    /// <inheritdoc/>
+    public int CompareTo(IdempotencyKey other) => Account == other.Account ? string.CompareOrdinal(Text, other.Text) : Account.CompareTo(other.Account);
+}
+
+/// <summary>The result of a command with an idempotency key.</summary>
+/// <remarks>
+/// A record in a snapshot:
+/// <code>
+///  0  u128  hash of the command
+/// 16  i64   the entry that carried it out
+/// 24  i64   its cluster time in milliseconds
+/// 32  u8    characters of the key
+/// 33  the key, see <see cref="IdempotencyKey.ToString"/>
+///     the result, see <see cref="KvResult"/>
+/// </code>
+/// </remarks>
+internal sealed class RememberedResult
+{
+    private const int HeaderBytes = 33;
+
+    /// <summary>Remembers a result.</summary>
+    internal RememberedResult(IdempotencyKey key, UInt128 digest, long index, long timeMs, in KvResult result)
+    {
+        string stored = key.ToString();
+        Key = key;
+        Record = new byte[HeaderBytes + stored.Length + result.EncodedBytes];
+        BinaryPrimitives.WriteUInt128LittleEndian(Record, digest);
+        BinaryPrimitives.WriteInt64LittleEndian(Record.AsSpan(16), index);
+        BinaryPrimitives.WriteInt64LittleEndian(Record.AsSpan(24), timeMs);
+        Record[32] = (byte)stored.Length;
+        Encoding.ASCII.GetBytes(stored, Record.AsSpan(HeaderBytes));
+        result.Write(EncodedResult);
+    }
+
+    private RememberedResult(IdempotencyKey key, byte[] record)
+    {
+        Key = key;
+        Record = record;
+    }
+
+    internal IdempotencyKey Key { get; }
+
+    /// <summary>Everything about it, as a snapshot holds it.</summary>
+    internal byte[] Record { get; }
+
+    /// <summary>The hash of the command.</summary>
+    internal UInt128 Digest => BinaryPrimitives.ReadUInt128LittleEndian(Record);
+
+    /// <summary>The entry that carried it out.</summary>
+    internal long Index => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(16));
+
+    /// <summary>That entry's cluster time.</summary>
+    internal long TimeMs => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(24));
+
+    private Span<byte> EncodedResult => Record.AsSpan(HeaderBytes + Record[32]);
+
+    /// <summary>The result, as the first caller got it.</summary>
+    internal KvResult ToResult()
+    {
+        KvInvariant.Check(KvResult.TryRead(EncodedResult, out KvResult result), "a remembered result cannot be read");
+        return result;
+    }
+
+    /// <summary>Reads a record; null if it is none.</summary>
+    internal static RememberedResult? Read(ReadOnlySpan<byte> record)
+    {
+        if (record.Length < HeaderBytes || record.Length - HeaderBytes < record[32]
+            || IdempotencyKey.Parse(Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[32]))) is not { } key)
+        {
+            return null;
+        }
+
+        RememberedResult result = new(key, record.ToArray());
+        return result is { Index: > 0, TimeMs: >= 0 } && KvResult.TryRead(result.EncodedResult, out _) ? result : null;
+    }
+}
+
+/// <summary>The remembered results as of one applied index.</summary>
+internal sealed class IdempotencyView(ImmutableSortedDictionary<long, RememberedResult> results, UInt128 sum) : TableView
+{
+    internal override uint Id => 4;
+
+    internal override UInt128 Hash => sum;
+
+    internal override long Count => results.Count;
+
+    internal override IEnumerable<ReadOnlyMemory<byte>> Records() => results.Values.Select(result => (ReadOnlyMemory<byte>)result.Record);
+}

@@ -1,0 +1,114 @@
+using RaftStore.Node.Codec;
+using RaftStore.Node.Handshakes;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Bootstrap;
+
+/// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
+public static class BootstrapCodec
+{
+    /// <summary>The longest message, in bytes: more than twice what <see cref="MaxFounders"/> founders with the longest names and addresses take.</summary>
+    public const int MaxLengthBytes = 32 << 10;
+
+    /// <summary>Maximum number of founders. More voters would only make a cluster slower.</summary>
+    public const int MaxFounders = 31;
+
+    /// <summary>The longest node name, in characters.</summary>
+    public const int MaxNameLength = 64;
+
+    /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>
+    public const int MaxAddressLength = 260;
+
+    /// <summary>Encodes a status.</summary>
+    public static byte[] Encode(BootstrapStatus status)
+    {
+        return ProtobufMessages.Encode(new BootstrapMessage
+        {
+            From = status.From,
+            To = status.To,
+            Incarnation = status.Incarnation,
+            Sequence = (ulong)status.Sequence,
+            Challenge = status.Challenge,
+            Echo = status.Echo,
+            ClusterId = status.Cluster.Value,
+            Formed = status.IsFormed,
+            Founders = InitialClusterMember.Of(status.Founders),
+            Met = [.. status.Met],
+        });
+    }
+
+    /// <summary>Decodes a status and checks every length in it.</summary>
+    /// <returns>Null if the bytes are malformed; <paramref name="error"/> then says how.</returns>
+    public static BootstrapStatus? TryDecode(ReadOnlySpan<byte> bytes, out string? error)
+    {
+        if (ProtobufMessages.TryParse<BootstrapMessage>(bytes) is not { } message)
+        {
+            error = "it is not a formation message";
+            return null;
+        }
+
+        error = Check(message);
+        if (error is not null)
+        {
+            return null;
+        }
+
+        uint id = 0;
+        return new BootstrapStatus
+        {
+            From = message.From,
+            To = message.To,
+            Incarnation = message.Incarnation,
+            Sequence = (long)message.Sequence,
+            Challenge = message.Challenge,
+            Echo = message.Echo,
+            Founders = new Configuration(message.Founders
+                .OrderBy(founder => founder.Name, StringComparer.Ordinal)
+                .Select(founder => new Member(new NodeId(++id), founder.Name, founder.PeerAddress, ClientAddress: ""))),
+            Cluster = new ClusterId(message.ClusterId),
+            IsFormed = message.Formed,
+            Met = message.Met,
+        };
+    }
+
+    /// <summary>Decodes a status that arrived on that founder's connection. A founder may only speak for itself.</summary>
+    /// <exception cref="HandshakeException">The bytes are malformed, or the status is in another node's name.</exception>
+    public static BootstrapStatus DecodeFrom(string sender, ReadOnlySpan<byte> bytes)
+    {
+        BootstrapStatus status = TryDecode(bytes, out string? error)
+            ?? throw new HandshakeException($"{sender} sent a malformed formation message: {error}");
+        return string.Equals(status.From, sender, StringComparison.Ordinal)
+            ? status
+            : throw new HandshakeException($"{sender} sent a formation message in the name of {status.From}");
+    }
+
+    private static string? Check(BootstrapMessage message)
+    {
+        if (!IsName(message.From) || !IsName(message.To))
+        {
+            return "it has no sender or no receiver";
+        }
+
+        if (message.Sequence > long.MaxValue)
+        {
+            return $"its sequence number {message.Sequence} is too large";
+        }
+
+        if (message.Founders.Length is 0 or > MaxFounders || message.Met.Length > MaxFounders)
+        {
+            return $"it lists {message.Founders.Length} founders, and {message.Met.Length} as met, but only 1 to {MaxFounders} are allowed";
+        }
+
+        bool areFoundersSane = message.Founders.All(founder => IsName(founder.Name) && founder.PeerAddress.Length is > 0 and <= MaxAddressLength)
+            && message.Founders.Select(founder => founder.Name).Distinct(StringComparer.Ordinal).Count() == message.Founders.Length;
+        if (!areFoundersSane || !message.Met.All(IsName))
+        {
+            return "a name or an address in it is missing, too long or duplicated";
+        }
+
+        return message.Formed && message.ClusterId == 0 ? "it claims to be formed but has no cluster" : null;
+    }
+
+    private static bool IsName(string name) => name.Length is > 0 and <= MaxNameLength;
+}

@@ -1,0 +1,76 @@
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Bootstrap;
+
+/// <summary>What one founder knows about another. It believes only messages from the other's current run: they must echo a challenge that was drawn
+/// after that run was first heard of. Messages from an earlier run, however late they arrive, echo an older challenge.</summary>
+internal sealed class BootstrapPeer(Member member)
+{
+    private ulong _incarnation;
+    private long _lastSequence;
+
+    /// <summary>Its entry in the founding list.</summary>
+    public Member Member { get; } = member;
+
+    /// <summary>The challenge that it must echo to be believed; 0 until it is first heard.</summary>
+    public ulong Challenge { get; private set; }
+
+    /// <summary>Its challenge to this node, which this node must echo.</summary>
+    public ulong Echo { get; private set; }
+
+    /// <summary>The latest of its messages that is believed, or null.</summary>
+    public BootstrapStatus? Believed { get; private set; }
+
+    /// <summary>When it was last heard, in monotonic milliseconds; -1 for never.</summary>
+    public long LastHeardMs { get; private set; } = -1;
+
+    /// <summary>Why it cannot be reached now, for people to read; null if nothing is known to be wrong.</summary>
+    public string? Trouble { get; set; }
+
+    /// <summary>Handles one of its messages.</summary>
+    /// <returns>True if this changed what is known about it, or what it must be told.</returns>
+    public bool Receive(BootstrapStatus status, long nowMs, Func<ulong> draw)
+    {
+        bool isNewLife = status.Incarnation != _incarnation || Challenge == 0;
+        if (isNewLife)
+        {
+            _incarnation = status.Incarnation;
+            _lastSequence = long.MinValue;
+            Challenge = DrawNonZero(draw);
+            Believed = null;
+        }
+        else if (status.Sequence <= _lastSequence)
+        {
+            return false;
+        }
+
+        _lastSequence = status.Sequence;
+        LastHeardMs = nowMs;
+        Trouble = null;
+        bool hasNewEcho = Echo != status.Challenge;
+        Echo = status.Challenge;
+        if (status.Echo != Challenge)
+        {
+            return isNewLife || hasNewEcho;
+        }
+
+        BootstrapStatus? before = Believed;
+        Believed = status;
+        return isNewLife || hasNewEcho || before is null || SaysSomethingElse(before, status);
+    }
+
+    private static bool SaysSomethingElse(BootstrapStatus before, BootstrapStatus now) =>
+        before.Cluster != now.Cluster || before.IsFormed != now.IsFormed || before.Met.Length != now.Met.Length
+        || !InitialCluster.AreEqual(before.Founders, now.Founders);
+
+    private static ulong DrawNonZero(Func<ulong> draw)
+    {
+        ulong value;
+        do
+        {
+            value = draw();
+        }
+        while (value == 0);
+        return value;
+    }
+}

@@ -1,0 +1,262 @@
+using System.Collections.Immutable;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage;
+
+namespace RaftStore.Node.Bootstrap;
+
+/// <summary>Turns founders with empty disks into one cluster, once. A pure state machine: it does no I/O, starts no thread and reads no clock. Its
+/// caller carries the messages and makes identities durable. One thread at a time.</summary>
+/// <remarks>
+/// <para>A founder is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; its identity on disk records both. The first founder by name
+/// is the coordinator. Every founder repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
+/// <list type="number">
+/// <item>Once every founder has met every other, all lists are equal and nobody is formed, the coordinator draws c and durably becomes forming.</item>
+/// <item>A founder that hears this from the coordinator durably becomes forming c. Its next status is the confirmation.</item>
+/// <item>Once every founder has confirmed c, the coordinator durably becomes formed.</item>
+/// <item>A founder forming c that meets a formed node of c durably becomes formed too, because this means that all have confirmed.</item>
+/// </list>
+/// <para>Only a formed node votes. <b>Why there are never two formed clusters with a quorum each:</b> let c be formed. Its coordinator was the first
+/// to be formed, and before that every founder of c was durably forming c. Now let c' be another formed cluster whose list overlaps. Every founder of
+/// c' was durably forming c' at some time, when it was not formed, because a formed node never changes again. A founder that is forming c' has left
+/// c, and can no longer become formed in c: only messages from an earlier run of the coordinator could propose c a second time, and those are not
+/// believed (<see cref="BootstrapPeer"/>). So no founder that confirmed c' was or will be formed in c. If no disk was lost, this also holds for the
+/// coordinator of c, and so c was never formed: a contradiction. If the coordinator lost its disk while it alone was formed, c had a single member
+/// with a vote, which is not a quorum of two or more. If another member was formed too, it answers "formed", and c' never begins.</para>
+/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with its c and draws no other. This is safe because c belongs to one
+/// list and one coordinator, and it keeps the number of ids low: unless a disk is lost, there is only ever one. If the list was changed meanwhile,
+/// the old c is worthless and a new one is drawn, which is safe by the argument above.</para>
+/// <para><b>Lost disks:</b> a founder stops if it is not formed and meets a formed cluster, other than its own, that has a member of its name. Under
+/// its old id it may already have voted.</para>
+/// </remarks>
+public sealed class BootstrapProtocol
+{
+    private readonly string _name;
+    private readonly Configuration _founders;
+    private readonly Func<ulong> _draw;
+    private readonly ulong _incarnation;
+    private readonly ImmutableArray<BootstrapPeer> _others;
+    private readonly Member _coordinator;
+
+    private NodeIdentity? _identity;
+    private NodeIdentity? _writing;
+    private long _sequence;
+
+    /// <summary>Starts from what is on disk.</summary>
+    /// <param name="name">This node; one of <paramref name="founders"/>.</param>
+    /// <param name="founders">The founding list, made by <see cref="InitialCluster.Create"/>.</param>
+    /// <param name="identity">The identity on disk; null if the disk is empty.</param>
+    /// <param name="draw">Returns random numbers that nobody can guess or repeat.</param>
+    /// <exception cref="ArgumentException">This node is not among the founders, or the identity is another node's.</exception>
+    public BootstrapProtocol(string name, Configuration founders, NodeIdentity? identity, Func<ulong> draw)
+    {
+        if (founders.FindByName(name) is null)
+        {
+            throw new ArgumentException($"{name} is not one of the founders.", nameof(founders));
+        }
+
+        if (identity is not null && !string.Equals(identity.Name, name, StringComparison.Ordinal))
+        {
+            throw new ArgumentException($"The identity belongs to {identity.Name}, not to {name}.", nameof(identity));
+        }
+
+        _name = name;
+        _founders = founders;
+        _identity = identity;
+        _draw = draw;
+        _incarnation = draw();
+        _coordinator = founders.Voters[0];
+        _others = [.. founders.Voters.Where(member => !IsMe(member.Name)).Select(member => new BootstrapPeer(member))];
+    }
+
+    /// <summary>The founders other than this node, sorted by name.</summary>
+    public IEnumerable<Member> Others => _others.Select(other => other.Member);
+
+    /// <summary>True if one of them belongs to a formed cluster.</summary>
+    public bool HasMetFormed => _others.Any(other => other.Believed is { IsFormed: true });
+
+    /// <summary>The status to send to a founder now.</summary>
+    public BootstrapStatus StatusFor(string peer) => MakeStatus(peer, Find(peer)?.Challenge ?? 0, Find(peer)?.Echo ?? 0);
+
+    /// <summary>Handles a message from a founder, or from a node that believes it is one.</summary>
+    /// <returns>True if the others should hear from this node again at once.</returns>
+    public bool Receive(BootstrapStatus status, long nowMs) =>
+        string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _draw);
+
+    /// <summary>The answer to a node that is not in this node's list. It shows that node how the lists differ.</summary>
+    public BootstrapStatus AnswerFor(BootstrapStatus status) =>
+        Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
+
+    /// <summary>Records why a founder cannot be reached. Only <see cref="Describe"/> uses this.</summary>
+    public void NoteTrouble(string peer, string trouble)
+    {
+        if (Find(peer) is { } known)
+        {
+            known.Trouble = trouble;
+        }
+    }
+
+    /// <summary>The next step. Call this after every <see cref="Receive"/> that returned true, and after <see cref="IdentitySynced"/>.</summary>
+    public BootstrapStep Next()
+    {
+        if (_writing is not null)
+        {
+            return new BootstrapStep(BootstrapAction.WriteIdentity, _writing);
+        }
+
+        if (_identity is { State: BootstrapPhase.Formed })
+        {
+            return new BootstrapStep(BootstrapAction.Formed, _identity);
+        }
+
+        _writing = JoinFormed() ?? (IsMe(_coordinator.Name) ? Coordinate() : FollowCoordinator());
+        if (_writing is not null)
+        {
+            return new BootstrapStep(BootstrapAction.WriteIdentity, _writing);
+        }
+
+        return FindReasonToStop() is { } reason ? new BootstrapStep(BootstrapAction.Stop, Reason: reason) : new BootstrapStep(BootstrapAction.Wait);
+    }
+
+    /// <summary>Call this once the identity of the last <see cref="BootstrapAction.WriteIdentity"/> is durable.</summary>
+    public void IdentitySynced()
+    {
+        Invariant.Check(_writing is not null, $"an identity of {_name} was synced without a request");
+        _identity = _writing;
+        _writing = null;
+    }
+
+    /// <summary>Takes all steps that are possible now, until it has to wait, is formed, or has to stop.</summary>
+    /// <param name="makeDurable">Makes an identity durable before it returns. No messages may be sent meanwhile. If it throws, it is unknown whether
+    /// the identity is durable, and the process must end.</param>
+    /// <returns>The next step; never <see cref="BootstrapAction.WriteIdentity"/>.</returns>
+    public BootstrapStep Advance(Action<NodeIdentity> makeDurable)
+    {
+        BootstrapStep step = Next();
+        while (step.Action == BootstrapAction.WriteIdentity)
+        {
+            makeDurable(step.Identity!);
+            IdentitySynced();
+            step = Next();
+        }
+
+        return step;
+    }
+
+    /// <summary>What this node is waiting for, in one sentence.</summary>
+    public string Describe(long nowMs) => BootstrapReport.Describe(_name, _founders, _others, _identity, nowMs);
+
+    private BootstrapStatus MakeStatus(string to, ulong challenge, ulong echo) => new()
+    {
+        From = _name,
+        To = to,
+        Incarnation = _incarnation,
+        Sequence = ++_sequence,
+        Challenge = challenge,
+        Echo = echo,
+        Founders = _identity is { State: BootstrapPhase.Formed } ? _identity.Founders : _founders,
+        Cluster = _identity is { State: BootstrapPhase.Formed } ? _identity.Cluster : ConfirmedCluster,
+        IsFormed = _identity is { State: BootstrapPhase.Formed },
+        Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
+    };
+
+    /// <summary>The cluster that this node's disk confirms for its founding list. This stays true while another identity is being written, because a
+    /// confirmation only says that its sender was durably forming the cluster at some time.</summary>
+    private ClusterId ConfirmedCluster =>
+        _identity is not null && InitialCluster.AreEqual(_identity.Founders, _founders)
+            ? _identity.Cluster
+            : ClusterId.None;
+
+    private NodeIdentity? JoinFormed()
+    {
+        if (_identity is null)
+        {
+            return null;
+        }
+
+        foreach (BootstrapPeer other in _others)
+        {
+            if (other.Believed is { IsFormed: true } status && status.Cluster == _identity.Cluster)
+            {
+                return _identity with { State = BootstrapPhase.Formed };
+            }
+        }
+
+        return null;
+    }
+
+    private NodeIdentity? Coordinate()
+    {
+        if (!_others.All(other => IsMet(other) && HasMetEverybody(other.Believed!)))
+        {
+            return null;
+        }
+
+        ClusterId cluster = ConfirmedCluster;
+        if (cluster == ClusterId.None)
+        {
+            return MakeForming(DrawCluster());
+        }
+
+        return _others.All(other => other.Believed!.Cluster == cluster) ? _identity! with { State = BootstrapPhase.Formed } : null;
+    }
+
+    private NodeIdentity? FollowCoordinator()
+    {
+        BootstrapPeer coordinator = Find(_coordinator.Name)!;
+        bool isAsked = IsMet(coordinator) && coordinator.Believed!.Cluster != ClusterId.None && coordinator.Believed.Cluster != ConfirmedCluster;
+        return isAsked ? MakeForming(coordinator.Believed!.Cluster) : null;
+    }
+
+    private string? FindReasonToStop()
+    {
+        foreach (BootstrapPeer other in _others)
+        {
+            if (other.Believed is { IsFormed: true } status && status.Founders.FindByName(_name) is not null)
+            {
+                string mine = _identity is null ? "is empty" : $"belongs to cluster {_identity.Cluster}, which was never formed";
+                return $"the data directory of this node {mine}, but the formed cluster {status.Cluster} already has a member named {_name}"
+                    + $" (says {other.Member.Name}). A node must not come back without its data, because it may have voted. If its disk is just"
+                    + " not mounted, mount it and start the node again; never restore an older copy. If the data is lost,"
+                    + $" replace {_name} there (kvctl member replace), and start this node again.";
+            }
+        }
+
+        return null;
+    }
+
+    private NodeIdentity MakeForming(ClusterId cluster) =>
+        new(cluster, _founders.FindByName(_name)!.Id, _name, BootstrapPhase.Forming, _founders);
+
+    private ClusterId DrawCluster()
+    {
+        ClusterId cluster;
+        do
+        {
+            cluster = new ClusterId(_draw());
+        }
+        while (cluster == ClusterId.None);
+        return cluster;
+    }
+
+    private bool IsMet(BootstrapPeer other) =>
+        other.Believed is { IsFormed: false } status && InitialCluster.AreEqual(status.Founders, _founders);
+
+    private bool HasMetEverybody(BootstrapStatus status) =>
+        _founders.Voters.All(member => string.Equals(member.Name, status.From, StringComparison.Ordinal) || status.Met.Contains(member.Name));
+
+    private bool IsMe(string name) => string.Equals(name, _name, StringComparison.Ordinal);
+
+    private BootstrapPeer? Find(string name)
+    {
+        foreach (BootstrapPeer other in _others)
+        {
+            if (string.Equals(other.Member.Name, name, StringComparison.Ordinal))
+            {
+                return other;
+            }
+        }
+
+        return null;
+    }
+}

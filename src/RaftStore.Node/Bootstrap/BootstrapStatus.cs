@@ -1,0 +1,40 @@
+using System.Collections.Immutable;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Bootstrap;
+
+/// <summary>The only message between founders: the sender's status. It is sent repeatedly, so a lost message costs a moment and a duplicate does
+/// nothing.</summary>
+public sealed record BootstrapStatus
+{
+    /// <summary>The sender's name.</summary>
+    public required string From { get; init; }
+
+    /// <summary>The receiver's name.</summary>
+    public required string To { get; init; }
+
+    /// <summary>A random number for each start of the sender. It reveals a restart, and with it a lost disk.</summary>
+    public required ulong Incarnation { get; init; }
+
+    /// <summary>Increases with every message of one <see cref="Incarnation"/>.</summary>
+    public required long Sequence { get; init; }
+
+    /// <summary>The challenge that the receiver must echo for its next message to be believed.</summary>
+    public required ulong Challenge { get; init; }
+
+    /// <summary>The receiver's last challenge that the sender has heard.</summary>
+    public required ulong Echo { get; init; }
+
+    /// <summary>The sender's founding list, or the members of its cluster if <see cref="IsFormed"/>.</summary>
+    public required Configuration Founders { get; init; }
+
+    /// <summary>The cluster that the sender is durably founding with exactly <see cref="Founders"/>; none if there is no such cluster.</summary>
+    public required ClusterId Cluster { get; init; }
+
+    /// <summary>True if the sender's cluster is formed.</summary>
+    public required bool IsFormed { get; init; }
+
+    /// <summary>The founders that the sender has met: they are alive, have the same list, and are not formed.</summary>
+    public required ImmutableArray<string> Met { get; init; }
+}

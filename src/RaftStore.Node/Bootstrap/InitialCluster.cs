@@ -1,0 +1,71 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Bootstrap;
+
+/// <summary>Turns the founders in <c>--cluster</c> into a configuration. Only this class assigns their ids.</summary>
+public static class InitialCluster
+{
+    /// <summary>Sorts the founders by name (ordinal) and gives them the ids 1…n. So every node with the same list, in whatever order, gives every
+    /// founder the same id.</summary>
+    /// <exception cref="ArgumentException">There is no founder, or a name occurs twice.</exception>
+    public static Configuration Create(IEnumerable<(string Name, string PeerAddress)> founders)
+    {
+        uint id = 0;
+        return new Configuration(founders
+            .OrderBy(founder => founder.Name, StringComparer.Ordinal)
+            .Select(founder => new Member(new NodeId(++id), founder.Name, founder.PeerAddress, ClientAddress: "")));
+    }
+
+    /// <summary>The member with that name, or null.</summary>
+    public static Member? FindByName(this Configuration members, string name)
+    {
+        foreach (Member member in members.Voters)
+        {
+            if (string.Equals(member.Name, name, StringComparison.Ordinal))
+            {
+                return member;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>True if both have the same founders at the same addresses. Client addresses do not count, because <c>--cluster</c> does not give
+    /// them.</summary>
+    public static bool AreEqual(Configuration one, Configuration other) =>
+        ReferenceEquals(one, other) || DescribeDifference(one, other, "this", "the other") is null;
+
+    /// <summary>Describes the first difference between two lists, for the people who wrote them.</summary>
+    /// <param name="mine">One list.</param>
+    /// <param name="theirs">The other.</param>
+    /// <param name="me">Whose list <paramref name="mine"/> is.</param>
+    /// <param name="them">Whose list <paramref name="theirs"/> is.</param>
+    /// <returns>Null if they are equal.</returns>
+    public static string? DescribeDifference(Configuration mine, Configuration theirs, string me, string them)
+    {
+        foreach (Member member in mine.Voters)
+        {
+            Member? other = theirs.FindByName(member.Name);
+            if (other is null)
+            {
+                return $"{me} lists {member.Name}={member.PeerAddress}, which {them} does not list";
+            }
+
+            if (!string.Equals(other.PeerAddress, member.PeerAddress, StringComparison.OrdinalIgnoreCase))
+            {
+                return $"{me} lists {member.Name}={member.PeerAddress}, but {them} lists {member.Name}={other.PeerAddress}";
+            }
+        }
+
+        foreach (Member member in theirs.Voters)
+        {
+            if (mine.FindByName(member.Name) is null)
+            {
+                return $"{them} lists {member.Name}={member.PeerAddress}, which {me} does not list";
+            }
+        }
+
+        return null;
+    }
+}

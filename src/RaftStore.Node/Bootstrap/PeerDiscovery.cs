@@ -1,0 +1,349 @@
+using System.Collections.Immutable;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Node.Bootstrap;
+
+/// <summary>Finds founders or a cluster through DNS, for a node with an empty directory that was given a DNS name instead of a list. All founders end
+/// up with the same list. It does no I/O and reads no clock; its caller asks the nodes. Any thread may call it.</summary>
+/// <remarks>
+/// <para>In each round the node asks every node that DNS lists, that it has met before, or that has asked it. Each answers with its <em>choice</em>: the
+/// list of founders that it supports. A node's choice is the list of a node that is already firm, or else the first N by name of all nodes it knows. A
+/// node becomes <em>firm</em>, and only then takes part in <see cref="BootstrapProtocol"/>, once every node it knows has answered with the same choice,
+/// in a round that began after it had that choice itself.</para>
+/// <para><b>Why two different lists are never both founded if a node of one has asked a node of the other:</b> let m found L and x found L'. Let P be
+/// the moment when each last adopted its choice, and r the moment when it then heard the other's; the choice stays the same after P. Say m has asked x.
+/// At that moment x's choice was L, so P(x) is later; and x knows m because m asked it. So x hears m's choice after P(x), which is after P(m). That choice
+/// is L, not L', so x does not become firm. (ADR 10 has the whole argument and its limits.)</para>
+/// </remarks>
+public sealed class PeerDiscovery
+{
+    /// <summary>Maximum number of nodes to ask in a round. If a DNS name lists more, it is not a name for founders.</summary>
+    public const int MaxAsked = 64;
+
+    /// <summary>How long a node that DNS no longer lists may be silent before it is forgotten, in milliseconds.</summary>
+    public const long ForgottenAfterMs = 60_000;
+
+    /// <summary>After this many rounds in which a founder has a different choice or does not answer, a firm node starts again.</summary>
+    private const int MaxDissentingRounds = 3;
+
+    private readonly Lock _gate = new();
+    private readonly string _name;
+    private readonly string _peerAddress;
+    private readonly ulong _life;
+    private readonly int _expect;
+    private readonly SortedDictionary<string, Candidate> _known = new(StringComparer.Ordinal);
+    private Configuration? _choice;
+    private bool _isFirm;
+    private bool _isFixed;
+    private bool _joins;
+    private int _dissentingRounds;
+
+    /// <summary>Starts without a choice.</summary>
+    /// <param name="name">This node.</param>
+    /// <param name="peerAddress">Its peer address, host:port.</param>
+    /// <param name="life">A random number for this start of the process.</param>
+    /// <param name="expect">The number of founders; 0 for a node that only joins.</param>
+    public PeerDiscovery(string name, string peerAddress, ulong life, int expect)
+    {
+        _name = name;
+        _peerAddress = peerAddress;
+        _life = life;
+        _expect = expect;
+    }
+
+    /// <summary>The number of founders; 0 for a node that only joins.</summary>
+    public int Expect => _expect;
+
+    /// <summary>Answers a node that asks with this node's choice and whether it is firm. From now on this node knows the asker.</summary>
+    /// <param name="asker">The asker's name.</param>
+    /// <param name="peerAddress">The asker's peer address as it gives it; may be empty.</param>
+    /// <param name="nowMs">The monotonic time.</param>
+    public (Configuration? Choice, bool IsFirm) Answer(string asker, string peerAddress, long nowMs)
+    {
+        lock (_gate)
+        {
+            if (asker != _name && peerAddress.Length > 0 && !_known.ContainsKey(asker) && _known.Count < MaxAsked)
+            {
+                _known.Add(asker, new Candidate(peerAddress, nowMs));
+            }
+
+            return (_choice, _isFirm);
+        }
+    }
+
+    /// <summary>Makes that list this node's choice forever, because the data directory records its founding.</summary>
+    public void Fix(Configuration founders)
+    {
+        lock (_gate)
+        {
+            (_choice, _isFirm, _isFixed) = (founders, true, true);
+        }
+    }
+
+    /// <summary>The addresses to ask in the next round.</summary>
+    /// <param name="shown">The addresses that DNS lists, host:port.</param>
+    public ImmutableArray<string> AddressesToAsk(IEnumerable<string> shown)
+    {
+        lock (_gate)
+        {
+            foreach (Candidate candidate in _known.Values)
+            {
+                candidate.IsAsked = true;
+            }
+
+            return [.. shown
+                .Concat(_known.Values.Select(candidate => candidate.Address))
+                .Where(address => address != _peerAddress)
+                .Distinct(StringComparer.Ordinal)
+                .Take(MaxAsked)];
+        }
+    }
+
+    /// <summary>Decides what to do after a round.</summary>
+    /// <param name="answers">The result for each address from <see cref="AddressesToAsk"/>.</param>
+    /// <param name="shown">The addresses that DNS lists, host:port.</param>
+    /// <param name="trouble">Why DNS lists nobody; empty if it answered.</param>
+    /// <param name="nowMs">The monotonic time.</param>
+    public SearchStep Conclude(IReadOnlyList<SearchAnswer> answers, IReadOnlyCollection<string> shown, string trouble, long nowMs)
+    {
+        lock (_gate)
+        {
+            PeerInfo[] others = [.. answers
+                .Where(answer => answer.Node is { } node && node.Life != _life)
+                .Select(answer => answer.Node!)
+                .DistinctBy(node => (node.Name, node.Life))];
+            Learn(answers, shown, nowMs);
+            return ConcludeFormed(others, nowMs) ?? ConcludeChoice(others, answers, trouble);
+        }
+    }
+
+    private void Learn(IReadOnlyList<SearchAnswer> answers, IReadOnlyCollection<string> shown, long nowMs)
+    {
+        foreach (SearchAnswer answer in answers)
+        {
+            if (answer.Node is not { } node || node.Name == _name)
+            {
+                continue;
+            }
+
+            if (!IsCandidate(node))
+            {
+                _known.Remove(node.Name);
+            }
+            else if (_known.Count < MaxAsked || _known.ContainsKey(node.Name))
+            {
+                _known[node.Name] = new Candidate(node.PeerAddress.Length > 0 ? node.PeerAddress : answer.Address, nowMs) { Node = node, IsAsked = true };
+            }
+        }
+
+        string[] forgotten = [.. _known
+            .Where(pair => nowMs - pair.Value.HeardMs > ForgottenAfterMs && !shown.Contains(pair.Value.Address))
+            .Select(pair => pair.Key)];
+        foreach (string name in forgotten)
+        {
+            _known.Remove(name);
+        }
+    }
+
+    private SearchStep? ConcludeFormed(PeerInfo[] others, long nowMs)
+    {
+        PeerInfo[] formed = [.. others.Where(node => node.Stage == NodeStage.Formed)];
+        bool isOurs = _isFirm && Array.TrueForAll(formed, node => _choice!.FindByName(node.Name) is not null);
+        if (formed.Length == 0 || _isFixed || isOurs)
+        {
+            return null;
+        }
+
+        if (formed.Select(node => node.Cluster).Distinct().Count() > 1)
+        {
+            return Wait($"nodes of different clusters answer: "
+                + $"{string.Join(", ", formed.Select(node => $"{node.Name} ({node.PeerAddress}) of {node.Cluster}"))}. Remove those from DNS "
+                + $"that do not belong there");
+        }
+
+        if (_isFirm)
+        {
+            // This node can join them only after its formation has ended, and DNS may no longer list them then.
+            foreach (PeerInfo member in formed.Where(member => member.PeerAddress.Length > 0))
+            {
+                _known[member.Name] = new Candidate(member.PeerAddress, nowMs) { Node = member };
+            }
+
+            return Release();
+        }
+
+        // For good, because the cluster may add this node at any moment from now on.
+        _joins = true;
+        _choice = null;
+        return new SearchStep(SearchAction.Join, $"cluster {formed[0].Cluster} is formed; asking it to add this node", null,
+            [.. formed.Select(node => node.ClientAddress).Where(url => url.Length > 0).Order(StringComparer.Ordinal)]);
+    }
+
+    private SearchStep ConcludeChoice(PeerInfo[] others, IReadOnlyList<SearchAnswer> answers, string trouble)
+    {
+        if (_isFirm)
+        {
+            return ConcludeFirm(others);
+        }
+
+        if (_joins)
+        {
+            return Wait("this node asked a formed cluster to add it, but none of its members answers now");
+        }
+
+        if (_expect == 0)
+        {
+            return Wait($"no node of a formed cluster answers{(trouble.Length > 0 ? $" ({trouble})" : "")}; without --bootstrap-expect this node only joins");
+        }
+
+        if (DescribeConflict(others) is { } conflict)
+        {
+            return Wait(conflict);
+        }
+
+        Configuration? choice = Choose(others);
+        bool isNew = choice is null || _choice is null || !InitialCluster.AreEqual(choice, _choice);
+        _choice = choice;
+        if (choice is null)
+        {
+            return Wait(DescribeFound(trouble));
+        }
+
+        SearchAnswer? silent = answers.FirstOrDefault(answer => answer.Node is null or { Stage: NodeStage.Unknown });
+        if (silent is not null)
+        {
+            return Wait($"{DescribeFound("")}; {silent.Address} does not answer ({silent.Trouble.TrimEnd('.')}). Every node that DNS lists must answer "
+                + $"before a cluster is founded");
+        }
+
+        PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node) && (node.Founders is null || !InitialCluster.AreEqual(node.Founders, choice)));
+        if (isNew || dissenter is not null || _known.Values.Any(candidate => !candidate.IsAsked))
+        {
+            return Wait($"{DescribeFound("")}; waiting for {dissenter?.Name ?? "all"} to agree");
+        }
+
+        if (choice.FindByName(_name) is null)
+        {
+            return Wait($"waiting for {string.Join(", ", choice.Voters.Select(member => member.Name))} to found the cluster; this node will then join it");
+        }
+
+        _isFirm = true;
+        _dissentingRounds = 0;
+        return new SearchStep(SearchAction.Found, DescribeFound(""), choice);
+    }
+
+    private SearchStep ConcludeFirm(PeerInfo[] others)
+    {
+        bool agrees = _choice!.Voters.All(founder => founder.Name == _name
+            || others.Any(node => node.Name == founder.Name
+                && (node.Stage == NodeStage.Formed || (node.Founders is { } choice && InitialCluster.AreEqual(choice, _choice)))));
+        _dissentingRounds = agrees ? 0 : _dissentingRounds + 1;
+        return _isFixed || _dissentingRounds < MaxDissentingRounds ? new SearchStep(SearchAction.Found, DescribeFound(""), _choice) : Release();
+    }
+
+    /// <summary>The node is no longer firm. It keeps its choice for now, which may change only when the formation has ended.</summary>
+    private SearchStep Release()
+    {
+        _isFirm = false;
+        _dissentingRounds = 0;
+        return new SearchStep(SearchAction.Release, "a founder has a different list, or no longer answers; starting again", null);
+    }
+
+    private string? DescribeConflict(PeerInfo[] others)
+    {
+        foreach (PeerInfo node in others)
+        {
+            if (node.Name == _name || others.Any(other => other.Name == node.Name && other.Life != node.Life))
+            {
+                string where = string.Join(" and ",
+                    others.Where(other => other.Name == node.Name).Select(other => other.PeerAddress).Concat(node.Name == _name ? [_peerAddress] : []));
+                return $"two nodes call themselves {node.Name}, at {where}: give every node its own --name";
+            }
+
+            if (node.Stage == NodeStage.Searching && node.Expect > 0 && node.Expect != _expect)
+            {
+                return $"{node.Name} ({node.PeerAddress}) expects {node.Expect} founders, but this node expects {_expect}: "
+                    + $"give all nodes the same --bootstrap-expect";
+            }
+        }
+
+        return null;
+    }
+
+    private Configuration? Choose(PeerInfo[] others)
+    {
+        Configuration? firm = others
+            .Where(node => node.Founders is not null && (node.IsFirm || node.Stage == NodeStage.Forming))
+            .Select(node => node.Founders!)
+            .MinBy(founders => string.Join(',', founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}")), StringComparer.Ordinal);
+        if (firm is not null)
+        {
+            return firm;
+        }
+
+        (string Name, string PeerAddress)[] all = [.. _known
+            .Where(pair => pair.Value.IsFounder)
+            .Select(pair => (pair.Key, pair.Value.Address))
+            .Append((_name, _peerAddress))
+            .OrderBy(founder => founder.Item1, StringComparer.Ordinal)];
+        return all.Length < _expect ? null : InitialCluster.Create(all.Take(_expect));
+    }
+
+    private string DescribeFound(string trouble)
+    {
+        string[] names = [.. _known.Where(pair => pair.Value.IsFounder).Select(pair => $"{pair.Key} ({pair.Value.Address})")
+            .Append($"{_name} ({_peerAddress})").Order(StringComparer.Ordinal)];
+        return $"found {names.Length} of {_expect}: {string.Join(", ", names)}{(trouble.Length > 0 ? $"; {trouble}" : "")}";
+    }
+
+    private static bool IsCandidate(PeerInfo node) => node.Stage == NodeStage.Forming || (node.Stage == NodeStage.Searching && node.Expect > 0);
+
+    private static SearchStep Wait(string detail) => new(SearchAction.Wait, detail, null);
+
+    /// <summary>A node that this one has met, or that has asked it.</summary>
+    private sealed class Candidate(string address, long heardMs)
+    {
+        public string Address { get; } = address;
+
+        public long HeardMs { get; } = heardMs;
+
+        /// <summary>Its last answer; null if it was never asked.</summary>
+        public PeerInfo? Node { get; init; }
+
+        /// <summary>Whether it could be a founder, according to its answer.</summary>
+        public bool IsFounder => Node is { } node && IsCandidate(node);
+
+        /// <summary>Whether it was asked in the last round.</summary>
+        public bool IsAsked { get; set; }
+    }
+}
+
+/// <summary>The result for one address in a round.</summary>
+/// <param name="Address">The address, host:port.</param>
+/// <param name="Node">The node that answered, or null.</param>
+/// <param name="Trouble">Why nobody answered; otherwise empty.</param>
+public sealed record SearchAnswer(string Address, PeerInfo? Node, string Trouble);
+
+/// <summary>The next step of a node that searches.</summary>
+public enum SearchAction
+{
+    /// <summary>Start the next round.</summary>
+    Wait,
+
+    /// <summary>Form the cluster of <see cref="SearchStep.Founders"/>, or continue doing so.</summary>
+    Found,
+
+    /// <summary>End the current formation. If it has reached the disk, call <see cref="PeerDiscovery.Fix"/>.</summary>
+    Release,
+
+    /// <summary>Ask the cluster at <see cref="SearchStep.Clients"/> to add this node.</summary>
+    Join,
+}
+
+/// <summary>The result of a round.</summary>
+/// <param name="Action">The next step.</param>
+/// <param name="Detail">The state of the search in one sentence.</param>
+/// <param name="Founders">Set for <see cref="SearchAction.Found"/>.</param>
+/// <param name="Clients">Set for <see cref="SearchAction.Join"/>: URLs of members.</param>
+public sealed record SearchStep(SearchAction Action, string Detail, Configuration? Founders, ImmutableArray<string> Clients = default);

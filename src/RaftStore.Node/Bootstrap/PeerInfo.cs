@@ -1,0 +1,66 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Bootstrap;
+
+/// <summary>The stages of a node on its way into a cluster.</summary>
+public enum NodeStage
+{
+    /// <summary>It does not say, or this version does not know the stage.</summary>
+    Unknown,
+
+    /// <summary>Its directory is empty, and it is waiting to join a cluster.</summary>
+    Joining,
+
+    /// <summary>Its directory is empty, and it is looking for other founders or for a cluster to join.</summary>
+    Searching,
+
+    /// <summary>It is founding a cluster with a fixed list of founders, which may already be durable.</summary>
+    Forming,
+
+    /// <summary>It belongs to a formed cluster.</summary>
+    Formed,
+}
+
+/// <summary>How a node introduces itself to one that asks on its peer port.</summary>
+public sealed record PeerInfo
+{
+    /// <summary>Its name.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>Its stage.</summary>
+    public required NodeStage Stage { get; init; }
+
+    /// <summary>A random number for each start of its process.</summary>
+    public required ulong Life { get; init; }
+
+    /// <summary>Its cluster; none until it is formed.</summary>
+    public ClusterId Cluster { get; init; }
+
+    /// <summary>Its id in that cluster.</summary>
+    public NodeId Id { get; init; }
+
+    /// <summary>Its peer address as it gives it, host:port.</summary>
+    public string PeerAddress { get; init; } = "";
+
+    /// <summary>Its client URL as it gives it.</summary>
+    public string ClientAddress { get; init; } = "";
+
+    /// <summary>The number of its data directory if it is waiting to join; otherwise 0.</summary>
+    public ulong Instance { get; init; }
+
+    /// <summary>How many founders it is looking for; 0 if none.</summary>
+    public int Expect { get; init; }
+
+    /// <summary>Its choice: the list of founders that it supports; null if it knows too few nodes.</summary>
+    public Configuration? Founders { get; init; }
+
+    /// <summary>True if it keeps <see cref="Founders"/> until the others disagree.</summary>
+    public bool IsFirm { get; init; }
+
+    /// <summary>IP addresses of its machine in the family on which it does not listen. DNS may list them, but nobody answers there.</summary>
+    public IReadOnlyList<string> UnservedAddresses { get; init; } = [];
+
+    /// <summary>True if its cluster has a learner for the node that asks: an operator has added that node, or a replacement for it.</summary>
+    public bool ExpectsAsker { get; init; }
+}

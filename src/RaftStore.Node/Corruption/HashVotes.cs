@@ -1,0 +1,48 @@
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Corruption;
+
+/// <summary>The members' state hashes at one applied index.</summary>
+internal sealed class HashVotes
+{
+    private readonly SortedDictionary<uint, string> _hashes = [];
+
+    /// <summary>This node's own hash; null while unknown.</summary>
+    public string? Own { get; set; }
+
+    /// <summary>Records a member's hash, replacing an earlier one.</summary>
+    public void Add(NodeId from, string hash) => _hashes[from.Value] = hash;
+
+    /// <summary>True if another member's hash differs from this node's.</summary>
+    public bool IsDisputed => Own is { } own && _hashes.Values.Any(hash => hash != own);
+
+    /// <summary>Decides who is wrong. A majority of the members is right. If none agrees by the time limit, a majority of the answers is right,
+    /// provided that there are three or more. Otherwise every member that differs from another one stops.</summary>
+    /// <param name="members">The number of members.</param>
+    /// <param name="isOver">True if the time for answers is over.</param>
+    /// <param name="verdict">Why this node is wrong; null if it is right.</param>
+    /// <returns>False if it is too early to decide.</returns>
+    public bool TryJudge(long index, int members, bool isOver, out DivergenceReport? verdict)
+    {
+        verdict = null;
+        if (Own is not { } own || !IsDisputed)
+        {
+            return Own is not null;
+        }
+
+        IGrouping<string,
+            string>[] groups = [.. _hashes.Values.Append(own).GroupBy(hash => hash).OrderByDescending(group => group.Count())
+            .ThenBy(group => group.Key, StringComparer.Ordinal)];
+        int answered = _hashes.Count + 1;
+        int most = groups[0].Count();
+        bool isMajority = most > members / 2 || (isOver && answered >= 3 && most > answered / 2);
+        if (!isMajority && !isOver)
+        {
+            return false;
+        }
+
+        string other = isMajority ? groups[0].Key : groups.First(group => group.Key != own).Key;
+        verdict = isMajority && other == own ? null : new DivergenceReport(index, own, other, isMajority);
+        return true;
+    }
+}

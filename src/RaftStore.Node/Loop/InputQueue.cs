@@ -1,0 +1,260 @@
+using RaftStore.Node.Forwarding;
+using RaftStore.Node.Waiters;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>All inputs waiting for the pump, in order of arrival. Any thread adds; the pump takes everything at once by swapping two arrays under a short lock.
+/// Callers are limited by number and bytes, frames by bytes. All other inputs report on work that is itself limited.</summary>
+internal sealed class InputQueue(NodeOptions options)
+{
+    /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, which the protocol handles like any
+    /// loss.</summary>
+    public const long MaxFrameBytes = 64L << 20;
+
+    /// <summary>Maximum number of questions about the cluster that may wait.</summary>
+    public const int MaxInquiries = 256;
+
+    // A plain object rather than a Lock: the pump waits on it.
+    private readonly object _gate = new();
+    private object[] _filling = new object[256];
+    private object[] _taken = new object[256];
+    private int _filled;
+    private int _takenCount;
+    private int _waiters;
+    private long _heldBytes;
+    private long _frameBytes;
+    private int _inquiries;
+    private bool _isClosed;
+    private bool _isStopped;
+    private bool _isPumpWaiting;
+    private bool _readsWakePump = true;
+
+    /// <summary>True once it accepts no more requests of clients.</summary>
+    public bool IsClosed => Volatile.Read(ref _isClosed);
+
+    /// <summary>Unfinished requests from callers on this node and others.</summary>
+    public int Waiters
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _waiters;
+            }
+        }
+    }
+
+    /// <summary>The current load.</summary>
+    public InputLoad Load
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return new InputLoad(_waiters, _heldBytes, _frameBytes, _inquiries);
+            }
+        }
+    }
+
+    /// <summary>Adds a caller's write, or returns why it is refused.</summary>
+    public RefusalReason TryAdd(WriteWaiter write)
+    {
+        lock (_gate)
+        {
+            RefusalReason reason = Admit(1, write.HeldBytes);
+            if (reason == RefusalReason.None)
+            {
+                Add(write);
+            }
+
+            return reason;
+        }
+    }
+
+    /// <summary>Adds a caller's read, or returns why it is refused.</summary>
+    public RefusalReason TryAdd(ReadWaiter read)
+    {
+        lock (_gate)
+        {
+            RefusalReason reason = Admit(1, 0);
+            if (reason == RefusalReason.None)
+            {
+                Add(read, wakesPump: _readsWakePump || read.Revision > 0);
+            }
+
+            return reason;
+        }
+    }
+
+    /// <summary>Adds writes from another member, which arrived in a frame of that length. If they must be refused, the pump sends the refusal.</summary>
+    /// <returns>False if they were dropped because too many bytes are waiting.</returns>
+    public bool TryAdd(ForwardRequest request, int frameBytes)
+    {
+        lock (_gate)
+        {
+            if (_frameBytes + frameBytes > MaxFrameBytes)
+            {
+                return false;
+            }
+
+            _frameBytes += frameBytes;
+            Add(new ForwardArrival(request, Admit(request.Commands.Count, request.CommandBytes)));
+            return true;
+        }
+    }
+
+    /// <summary>Adds the content of a frame of that length.</summary>
+    /// <returns>False if it was dropped because too many bytes are waiting.</returns>
+    public bool TryAddFrame(object content, int frameBytes)
+    {
+        lock (_gate)
+        {
+            if (_frameBytes + frameBytes > MaxFrameBytes)
+            {
+                return false;
+            }
+
+            _frameBytes += frameBytes;
+            Add(content);
+            return true;
+        }
+    }
+
+    /// <summary>Adds an input whose number is limited by the work it reports on.</summary>
+    public void AddEvent(object input)
+    {
+        lock (_gate)
+        {
+            Add(input);
+        }
+    }
+
+    /// <summary>Adds a question, unless too many are waiting or the node has stopped.</summary>
+    public bool TryAdd(ClusterInquiry inquiry) => TryAddQuestion(inquiry);
+
+    /// <inheritdoc cref="TryAdd(ClusterInquiry)"/>
+    public bool TryAdd(AdminInquiry inquiry) => TryAddQuestion(inquiry);
+
+    /// <inheritdoc cref="TryAdd(ClusterInquiry)"/>
+    public bool TryAdd(StateCapture capture) => TryAddQuestion(capture);
+
+    /// <summary>Returns everything that arrived since the last call; valid until the next. Pump thread.</summary>
+    public ReadOnlySpan<object> TakeAll()
+    {
+        Array.Clear(_taken, 0, _takenCount);
+        lock (_gate)
+        {
+            (_taken, _filling) = (_filling, _taken);
+            _takenCount = _filled;
+            _filled = 0;
+            _frameBytes = 0;
+            _inquiries = 0;
+        }
+
+        return _taken.AsSpan(0, _takenCount);
+    }
+
+    /// <summary>Records that callers have stopped waiting and that their commands have been released.</summary>
+    public void Release(int waiters, long heldBytes)
+    {
+        lock (_gate)
+        {
+            _waiters -= waiters;
+            _heldBytes -= heldBytes;
+        }
+    }
+
+    /// <summary>Waits until there is input, the queue is stopped, or the time is up. Pump thread.</summary>
+    /// <param name="forReads">False if new reads need not end this wait, because they would have to wait for something else anyway.</param>
+    /// <returns>True if there is input.</returns>
+    public bool Wait(int timeoutMs, bool forReads = true)
+    {
+        lock (_gate)
+        {
+            _readsWakePump = forReads;
+            if (_filled == 0 && !_isStopped && timeoutMs != 0)
+            {
+                _isPumpWaiting = true;
+                Monitor.Wait(_gate, timeoutMs);
+                _isPumpWaiting = false;
+            }
+
+            return _filled > 0;
+        }
+    }
+
+    /// <summary>Refuses new callers from now on.</summary>
+    public void Close()
+    {
+        lock (_gate)
+        {
+            _isClosed = true;
+        }
+    }
+
+    /// <summary>Refuses new callers, and ends every wait, now and in future.</summary>
+    public void Stop()
+    {
+        lock (_gate)
+        {
+            _isClosed = true;
+            _isStopped = true;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    private bool TryAddQuestion(object question)
+    {
+        lock (_gate)
+        {
+            if (_isStopped || _inquiries == MaxInquiries)
+            {
+                return false;
+            }
+
+            _inquiries++;
+            Add(question);
+            return true;
+        }
+    }
+
+    private RefusalReason Admit(int waiters, long bytes)
+    {
+        if (_isClosed)
+        {
+            return RefusalReason.ShuttingDown;
+        }
+
+        if (_waiters + waiters > options.MaxWaiters || _heldBytes + bytes > options.MaxInputBytes)
+        {
+            return RefusalReason.Overloaded;
+        }
+
+        _waiters += waiters;
+        _heldBytes += bytes;
+        return RefusalReason.None;
+    }
+
+    private void Add(object input, bool wakesPump = true)
+    {
+        if (_filled == _filling.Length)
+        {
+            Array.Resize(ref _filling, _filling.Length * 2);
+        }
+
+        _filling[_filled++] = input;
+        if (_isPumpWaiting && wakesPump)
+        {
+            // Wake the pump only once, however much arrives before it runs.
+            _isPumpWaiting = false;
+            Monitor.Pulse(_gate);
+        }
+    }
+}
+
+/// <summary>The load of an <see cref="InputQueue"/>.</summary>
+/// <param name="Waiters">Callers with unfinished requests.</param>
+/// <param name="HeldBytes">Bytes of their commands.</param>
+/// <param name="FrameBytes">Bytes of waiting frames.</param>
+/// <param name="Inquiries">Waiting questions.</param>
+internal readonly record struct InputLoad(int Waiters, long HeldBytes, long FrameBytes, int Inquiries);

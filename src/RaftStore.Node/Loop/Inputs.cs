@@ -1,0 +1,27 @@
+using RaftStore.Node.Forwarding;
+using RaftStore.Node.Membership;
+using RaftStore.Raft;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>Writes from another member, and the reason if they must be refused.</summary>
+internal sealed record ForwardArrival(ForwardRequest Request, RefusalReason Refusal);
+
+/// <summary>The log writer has finished a request.</summary>
+internal sealed record LogFinished(LogCompletion Completion);
+
+/// <summary>A connection to a peer was opened or lost.</summary>
+internal sealed record PeerChange(NodeId Peer, PeerChannel Channel, bool IsConnected);
+
+/// <summary>The process is short of memory, or no longer is.</summary>
+internal sealed record MemoryReport(bool IsLow);
+
+/// <summary>A caller wants the current state, to write it somewhere.</summary>
+internal sealed record StateCapture(TaskCompletionSource<CapturedState?> Answer);
+
+/// <summary>A caller asks about the cluster.</summary>
+internal sealed record ClusterInquiry(TaskCompletionSource<ClusterView> Answer, long DeadlineMs);
+
+/// <summary>A caller wants to change something about the cluster.</summary>
+internal sealed record AdminInquiry(AdminAction Action, TaskCompletionSource<AdminOutcome> Answer, long DeadlineMs);

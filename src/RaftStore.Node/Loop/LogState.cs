@@ -1,0 +1,180 @@
+using System.Collections.Immutable;
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>The pump's view of the log on disk: pending requests, free space, duration of syncs. Pump thread.</summary>
+internal sealed class LogState
+{
+    /// <summary>A record's header and padding, plus the batch's own header.</summary>
+    private const int RecordOverheadBytes = 128;
+
+    /// <summary>Limits the space that one large value can demand if it does not fit, so that it does not block many small ones for too long.</summary>
+    private const long MaxLackedBytes = 1 << 20;
+
+    /// <summary>A snapshot is due once the log has room for only this many more segments. Writes need them while the snapshot is written.</summary>
+    private const int SegmentsAhead = 4;
+
+    private readonly LogWriter _writer;
+    private readonly long _reserveBytes;
+    private readonly Queue<(PersistToken Token, long Bytes)> _underWay = new();
+    private long _underWayBytes;
+    private long _reservedBytes;
+    private long _lackedBytes;
+    private PersistToken _newest = new(long.MinValue);
+    private PersistToken _purgedAfter = new(long.MinValue);
+
+    public LogState(LogWriter writer, long reserveBytes)
+    {
+        _writer = writer;
+        _reserveBytes = reserveBytes;
+        LengthBytes = writer.LogBytes;
+        LookAtSpace();
+    }
+
+    /// <summary>The log's length since the last purge, in bytes.</summary>
+    public long LengthBytes { get; private set; }
+
+    /// <summary>False while the disk is full: new entries would use up the reserve, and nothing pending will change that, or a snapshot of the state
+    /// would no longer fit.</summary>
+    public bool HasSpace => Shortage is null && (MakesSpace || _reservedBytes >= _reserveBytes + _lackedBytes);
+
+    /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
+    public DiskShortage? Shortage { get; private set; }
+
+    /// <summary>True if the disk is nearly full: soon the log may no longer grow, because the next snapshot needs the room.</summary>
+    public bool IsDiskFilling { get; private set; }
+
+    /// <summary>True if the disk is nearly full and a snapshot would free part of the log.</summary>
+    public bool IsDueForTightDisk => IsDiskFilling && LengthBytes > _writer.SegmentBytes;
+
+    /// <summary>True if no request is pending.</summary>
+    public bool IsIdle => _underWay.Count == 0;
+
+    /// <summary>Maximum log space that the pending requests may take, in bytes.</summary>
+    public long UnderWayBytes => _underWayBytes;
+
+    /// <summary>The durations of the last writes.</summary>
+    public SyncTimes SyncTimes { get; } = new();
+
+    /// <summary>True while the log's thread is making space, so that entries that do not fit can wait for it.</summary>
+    public bool MakesSpace { get; private set; }
+
+    /// <summary>True if this many bytes fit next to the pending requests without touching the reserve. If they do not fit although there is space,
+    /// they wait until the disk has answered.</summary>
+    /// <param name="bytes">Maximum log space that they may take.</param>
+    /// <param name="makesRoom">True for commands that let the store shrink; they may use half of the reserve.</param>
+    public bool HasSpaceFor(long bytes, bool makesRoom = false) => Leaves(makesRoom ? _reserveBytes / 2 : _reserveBytes, bytes);
+
+    /// <summary>How many of these batches fit, starting with the first. A leader that knows that space is short here sends only commands that free space,
+    /// plus what it had already sent. Those may use three quarters of the reserve; a leader uses at most half of its own.</summary>
+    public int CountThatFits(ImmutableArray<EntryBatch> batches)
+    {
+        int count = 0;
+        for (long cost = 0; count < batches.Length; count++)
+        {
+            cost += CostOf(batches[count].LengthBytes);
+            if (!Leaves(_reserveBytes / 4, count == 0 && IsIdle ? batches[0].LengthBytes : cost))
+            {
+                break;
+            }
+        }
+
+        if (count == 0 && IsIdle)
+        {
+            Lacks(CostOf(batches[0].LengthBytes));
+        }
+
+        return count;
+    }
+
+    /// <summary>Records that this many bytes did not fit although nothing was pending. The disk counts as full until they would fit.</summary>
+    public void Lacks(long bytes) => _lackedBytes = Math.Max(_lackedBytes, Math.Min(bytes, MaxLackedBytes));
+
+    /// <summary>Maximum log space that a batch or command of that length may take.</summary>
+    /// <remarks>A record has a header, and if it does not fit into the rest of a segment, that rest is lost. For small records the reserve covers
+    /// this; large ones count twice.</remarks>
+    public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
+
+    /// <summary>Passes a request to the log's thread and returns at once.</summary>
+    public void Write(PersistRequest request)
+    {
+        long bytes = RecordOverheadBytes;
+        foreach (EntryBatch batch in request.Batches)
+        {
+            bytes += CostOf(batch.LengthBytes);
+        }
+
+        _underWay.Enqueue((request.Token, bytes));
+        _underWayBytes += bytes;
+        _newest = request.Token;
+        _writer.Enqueue(request);
+    }
+
+    /// <summary>Handles the completion of a request and all before it, and tells the core about each, in order.</summary>
+    public void Finished(in LogCompletion completion, RaftNode core)
+    {
+        if (completion.SyncMicroseconds > 0)
+        {
+            // 0 if nothing was written and only the free space has changed.
+            SyncTimes.Add(completion.SyncMicroseconds);
+        }
+
+        Reserved(completion.ReservedBytes, completion.MakesSpace);
+        if (completion.Token.Value > _purgedAfter.Value)
+        {
+            LengthBytes = completion.LogBytes;
+        }
+
+        while (_underWay.TryPeek(out (PersistToken Token, long Bytes) first) && first.Token.Value <= completion.Token.Value)
+        {
+            _underWay.Dequeue();
+            _underWayBytes -= first.Bytes;
+            core.Persisted(first.Token);
+        }
+    }
+
+    /// <summary>Checks whether there is space again. A node that refuses every write hears nothing from its log, so it has to ask.</summary>
+    public void LookAtSpace() => Reserved(_writer.ReservedBytes, _writer.MakesSpace);
+
+    /// <summary>How many bytes of the log a snapshot of the present state would free at least. Only whole segments are deleted.</summary>
+    public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
+
+    /// <summary>Leaves this many bytes free for snapshots. If they are nearly all that is left, the log also gives back what it can do without.</summary>
+    public void LeaveFree(long neededBytes)
+    {
+        long freeBytes = _writer.FreeBytes;
+        Shortage = freeBytes < neededBytes ? new DiskShortage(freeBytes, neededBytes) : null;
+        IsDiskFilling = freeBytes < neededBytes + (SegmentsAhead * (long)_writer.SegmentBytes);
+        _writer.KeptFreeBytes = neededBytes;
+        _writer.YieldsSpace = IsDiskFilling;
+    }
+
+    /// <summary>Entries after this one can be read from disk.</summary>
+    public long BaseIndex => _writer.Reader.Base.Index;
+
+    /// <summary>Deletes the part of the log that was kept for followers up to <paramref name="neededAfter"/> and that a snapshot up to <paramref name="index"/>
+    /// covers.</summary>
+    public void Release(long index, long neededAfter) => _writer.RequestPurge(index, neededAfter);
+
+    /// <summary>Purges the log after a durable snapshot up to <paramref name="index"/>. Followers that are behind still need the entries after
+    /// <paramref name="neededAfter"/>.</summary>
+    public void Purge(long index, long neededAfter)
+    {
+        // Pending requests may still report the length from before the purge, which must not trigger another snapshot.
+        _purgedAfter = _newest;
+        LengthBytes = 0;
+        _writer.RequestPurge(index, neededAfter);
+    }
+
+    private bool Leaves(long reserveBytes, long bytes) => _reservedBytes - _underWayBytes - bytes >= reserveBytes;
+
+    private void Reserved(long bytes, bool makesSpace)
+    {
+        _reservedBytes = bytes;
+        MakesSpace = makesSpace;
+        _lackedBytes = HasSpace ? 0 : _lackedBytes;
+    }
+}

@@ -1,0 +1,113 @@
+using RaftStore.Kv;
+using RaftStore.Node.Corruption;
+using RaftStore.Node.Waiters;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>What the pump's parts share. Pump thread.</summary>
+internal sealed class LoopContext
+{
+    private readonly List<Action> _answers = [];
+    private int _releasedWaiters;
+    private long _releasedBytes;
+
+    public required NodeOptions Options { get; init; }
+
+    public required RaftNode Core { get; init; }
+
+    public required InputQueue Inputs { get; init; }
+
+    public required Outbox Outbox { get; init; }
+
+    public required TimerWheel Deadlines { get; init; }
+
+    public required UniqueIds Ids { get; init; }
+
+    public required Tallies Tallies { get; init; }
+
+    /// <summary>The progress of every snapshot that this leader is sending.</summary>
+    public Dictionary<NodeId, SnapshotTransfer> SnapshotTransfers { get; } = [];
+
+    public CompletionBatch Completions { get; } = new();
+
+    /// <summary>Why this node is quarantined; null unless its state is known to be wrong. A quarantined node serves no data and does not lead.</summary>
+    public DivergenceReport? Divergence { get; set; }
+
+    /// <summary>The snapshot that is being loaded; null if this node has a state.</summary>
+    public SnapshotLoad? Loading { get; set; }
+
+    /// <summary>Why this node's state must not be read; <see cref="RefusalReason.None"/> if it may be.</summary>
+    public RefusalReason StateRefusal => Loading is not null ? RefusalReason.Loading : Divergence is not null ? RefusalReason.Diverged : RefusalReason.None;
+
+    /// <summary>The last damaged snapshot from another node; null if there was none.</summary>
+    public RefusedSnapshot? RefusedSnapshot { get; set; }
+
+    /// <summary>The last damaged snapshot on this node's disk; null if there was none.</summary>
+    public DamagedSnapshot? DamagedSnapshot { get; set; }
+
+    /// <summary>Where this node's log was last found damaged on disk; null if it was not.</summary>
+    public DamagedLog? DamagedLog { get; set; }
+
+    /// <summary>The rules of the applied state. Every member supports them.</summary>
+    public RulesVersion Rules { get; set; }
+
+    /// <summary>True while the process is short of memory. A leader then accepts no command that needs more.</summary>
+    public bool IsLowOnMemory { get; set; }
+
+    /// <summary>This node.</summary>
+    public NodeId Self => Options.Raft.Id;
+
+    /// <summary>The time of this pass, in monotonic milliseconds.</summary>
+    public long NowMs { get; set; }
+
+    public bool IsLeader => Core.Role == RaftRole.Leader;
+
+    /// <summary>Tells the core that the node has lost or regained a correct state. Without one it does not lead.</summary>
+    public void StateChanged()
+    {
+        if (StateRefusal == RefusalReason.None)
+        {
+            Core.AllowLeading();
+        }
+        else
+        {
+            Core.ForbidLeading();
+        }
+    }
+
+    /// <summary>Counts a caller that has stopped waiting. The input queue is told at the end of the pass.</summary>
+    public void ReleaseWaiter() => _releasedWaiters++;
+
+    /// <summary>Releases a write's bytes. The input queue is told at the end of the pass.</summary>
+    public void ReleaseBytes(WriteWaiter write)
+    {
+        _releasedBytes += write.HeldBytes;
+        write.HeldBytes = 0;
+    }
+
+    /// <summary>Releases this many bytes.</summary>
+    public void ReleaseBytes(long bytes) => _releasedBytes += bytes;
+
+    /// <summary>Answers a caller at the end of the pass, when the node's status is up to date. It allocates, so use it only for rare requests.</summary>
+    public void Answer<T>(TaskCompletionSource<T> caller, T answer) => _answers.Add(() => caller.TrySetResult(answer));
+
+    /// <summary>Ends the pass: callers continue, and the input queue has room again.</summary>
+    public void EndPass()
+    {
+        if (_releasedWaiters > 0 || _releasedBytes > 0)
+        {
+            Inputs.Release(_releasedWaiters, _releasedBytes);
+            _releasedWaiters = 0;
+            _releasedBytes = 0;
+        }
+
+        if (_answers.Count > 0)
+        {
+            _answers.ForEach(answer => answer());
+            _answers.Clear();
+        }
+
+        Completions.Dispatch();
+    }
+}

@@ -1,0 +1,37 @@
+using RaftStore.Node.Codec;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>Sends messages to the other members. Pump thread.</summary>
+internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Tallies tallies)
+{
+    /// <summary>Sends a message.</summary>
+    /// <returns>False if it certainly did not leave.</returns>
+    public bool Send(Message message)
+    {
+        PeerFrame frame = MessageEncoder.Encode(cluster, message, out PeerChannel channel, group);
+        return Send(message.To, channel, frame);
+    }
+
+    /// <summary>Sends a frame.</summary>
+    /// <returns>False if it certainly did not leave.</returns>
+    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
+    {
+        if (transport.Send(to, channel, frame))
+        {
+            tallies.FramesSent++;
+            return true;
+        }
+
+        tallies.FramesDropped++;
+        return false;
+    }
+
+    /// <summary>Tells the transport that the configuration has changed.</summary>
+    public void Follow(Configuration configuration) => transport.Follow(configuration);
+
+    /// <summary>The envelope for a frame that does not come from the core.</summary>
+    public Envelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term) { Group = group };
+}

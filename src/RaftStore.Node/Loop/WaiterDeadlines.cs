@@ -1,0 +1,30 @@
+using RaftStore.Node.Waiters;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>Ends callers' waits when their deadline passes. Pump thread.</summary>
+internal sealed class WaiterDeadlines(LoopContext context, WritePath writes, ReadPath reads) : LoopComponent
+{
+    private readonly List<Waiter> _due = [];
+
+    public override void Tick()
+    {
+        context.Deadlines.Advance(context.NowMs, _due);
+        foreach (Waiter waiter in _due)
+        {
+            switch (waiter)
+            {
+                case WriteWaiter write:
+                    writes.Expired(write);
+                    break;
+                case ReadWaiter read:
+                    reads.Expired(read);
+                    break;
+                default:
+                    throw new NotSupportedException($"Unknown waiter {waiter.GetType().Name}.");
+            }
+        }
+
+        _due.Clear();
+    }
+}

@@ -1,0 +1,246 @@
+using RaftStore.Node.Calls;
+using RaftStore.Node.Corruption;
+using RaftStore.Node.Loop;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Membership;
+
+/// <summary>Carries out cluster changes, for callers on this node and for other members. As leader it changes the members and transfers leadership; any member
+/// repairs its own state. A change that has to wait for an earlier one is retried until its deadline. Pump thread.</summary>
+internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRepair repair) : LoopComponent
+{
+    /// <summary>Maximum number of tasks. Further requests from other members are refused. A few are enough, because only people change a cluster.</summary>
+    private const int MaxTasks = 64;
+
+    private readonly List<AdminTask> _tasks = [];
+    private readonly long _termAtStart = context.Core.Term;
+
+    public override void Listen(InputRoutes inputs) => inputs.Add<AdminCall>(Take);
+
+    /// <summary>True if this node is responsible for the action now.</summary>
+    public bool IsForThisNode(AdminAction action) => action is RepairState repairing ? repairing.Member == context.Self : context.IsLeader;
+
+    /// <summary>Carries out an action, now or when it becomes possible. <paramref name="then"/> receives the outcome, or null if nothing was done
+    /// because this node no longer leads.</summary>
+    /// <param name="isRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
+    public void Begin(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> then)
+    {
+        AdminTask task = new(action, isRepeated, deadlineMs, then) { Term = context.Core.Term };
+        _tasks.Add(task);
+        Begin(task);
+    }
+
+    /// <summary>Ends tasks that were not finished in time.</summary>
+    public override void Tick()
+    {
+        for (int i = _tasks.Count - 1; i >= 0; i--)
+        {
+            if (_tasks[i].DeadlineMs <= context.NowMs)
+            {
+                End(_tasks[i], Unfinished(_tasks[i]));
+            }
+        }
+    }
+
+    /// <summary>Retries tasks that had to wait.</summary>
+    public override void Push()
+    {
+        for (int i = _tasks.Count - 1; i >= 0; i--)
+        {
+            if (_tasks[i].Stage == AdminStage.Waiting && context.NowMs >= _tasks[i].NotBeforeMs)
+            {
+                Begin(_tasks[i]);
+            }
+        }
+    }
+
+    /// <summary>Ends finished tasks.</summary>
+    public override void EndPass()
+    {
+        for (int i = _tasks.Count - 1; i >= 0; i--)
+        {
+            if (OutcomeOf(_tasks[i]) is { } outcome)
+            {
+                End(_tasks[i], outcome);
+            }
+        }
+    }
+
+    public override void Stop()
+    {
+        while (_tasks.Count > 0)
+        {
+            End(_tasks[0], Unfinished(_tasks[0]));
+        }
+    }
+
+    /// <summary>Handles another member's question. It must be for this node, or for the leader of exactly that term, because the asking node may ask
+    /// another leader in a later one.</summary>
+    private void Take(AdminCall question)
+    {
+        if (!calls.TryTakeUp(question))
+        {
+            return;
+        }
+
+        if (question.Action is ChangeMembership && question.Term <= _termAtStart)
+        {
+            // An earlier run of this node may have led that term and started the change.
+            Answer(question, new AdminOutcome(AdminResult.Unknown, NodeId.None));
+            return;
+        }
+
+        bool isOurs = IsForThisNode(question.Action) && (question.Action is RepairState || question.Term == context.Core.Term);
+        if (!isOurs || !context.Core.Knows(question.From) || _tasks.Count >= MaxTasks)
+        {
+            Answer(question, outcome: null);
+            return;
+        }
+
+        Begin(question.Action, question.IsRepeated, context.NowMs + question.TimeoutMs, outcome => Answer(question, outcome));
+    }
+
+    private void Answer(AdminCall question, AdminOutcome? outcome)
+        => calls.Answer(new AdminReply(context.Self, question.From, context.Core.Term, question.Id, outcome), keeps: outcome is not null);
+
+    private AdminOutcome Unfinished(AdminTask task) => task.Stage switch
+    {
+        AdminStage.Waiting when !task.IsRepeated => new AdminOutcome(AdminResult.TimedOut, task.Member),
+        AdminStage.Repairing when repair.Status.Stage == RepairStage.Waiting && !context.Core.IsInContactWithLeader
+            => new AdminOutcome(AdminResult.TimedOut, task.Member),
+        AdminStage.Repairing => new AdminOutcome(AdminResult.Repairing, task.Member, repair.Status),
+        _ => new AdminOutcome(AdminResult.Unknown, task.Member),
+    };
+
+    private void Begin(AdminTask task)
+    {
+        switch (task.Action)
+        {
+            case RepairState repairing:
+                Begun(task, repair.Begin(repairing.Trusts));
+                break;
+            case var _ when !context.IsLeader || context.Core.Term != task.Term:
+                End(task, outcome: null);
+                break;
+            case ChangeMembership change:
+                Begun(task, context.Core.ChangeMembership(change.Change));
+                break;
+            case TransferLeadership transfer:
+                Begun(task, context.Core.TransferLeadership(transfer.Target));
+                break;
+            default:
+                throw new NotSupportedException($"Unknown action {task.Action}.");
+        }
+    }
+
+    private void Begun(AdminTask task, AdminResult result)
+    {
+        switch (result)
+        {
+            case AdminResult.Repairing:
+                task.Stage = AdminStage.Repairing;
+                break;
+            case AdminResult.TimedOut:
+                TryLater(task);
+                break;
+            default:
+                End(task, new AdminOutcome(result, task.Member));
+                break;
+        }
+    }
+
+    private void Begun(AdminTask task, MembershipResult result)
+    {
+        task.Member = result.Member;
+        switch (result.Status)
+        {
+            case MembershipStatus.Appended:
+                task.Stage = AdminStage.Changing;
+                task.Index = result.Index;
+                break;
+            case MembershipStatus.TermNotCommitted or MembershipStatus.ChangePending or MembershipStatus.NotLeader:
+                TryLater(task);
+                break;
+            default:
+                AdminOutcome refused = new(AdminResults.Of(result.Status), result.Member);
+                End(task, task.IsRepeated ? DoneBefore(task.Action) ?? refused : refused);
+                break;
+        }
+    }
+
+    private void Begun(AdminTask task, TransferStatus status)
+    {
+        switch (status)
+        {
+            case TransferStatus.Started:
+                task.Stage = AdminStage.Transferring;
+                task.Member = context.Core.TransferTarget;
+                break;
+            case TransferStatus.Pending or TransferStatus.NotLeader:
+                TryLater(task);
+                break;
+            default:
+                End(task, new AdminOutcome(AdminResults.Of(status), NodeId.None));
+                break;
+        }
+    }
+
+    private void TryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
+
+    // The core refuses the change now, perhaps because the first attempt succeeded. Nothing is pending here, so what the core holds is committed.
+    private AdminOutcome? DoneBefore(AdminAction action)
+    {
+        Configuration members = context.Core.Configuration;
+        NodeId done = action is not ChangeMembership { Change: var change } ? NodeId.None : change switch
+        {
+            AddLearner add => members.Members.LastOrDefault(member => member.Id != add.Replaces && member.Name == add.Name
+                && member.PeerAddress == add.PeerAddress && member.Instance == add.Instance)?.Id ?? NodeId.None,
+            PromoteLearner promote when members.IsVoter(promote.Id) => promote.Id,
+            RemoveMember remove when members.WasRemoved(remove.Id) => remove.Id,
+            _ => NodeId.None,
+        };
+        return done.IsNone ? null : new AdminOutcome(AdminResult.Done, done);
+    }
+
+    /// <summary>A task's outcome; null if it is not finished.</summary>
+    private AdminOutcome? OutcomeOf(AdminTask task) => task.Stage switch
+    {
+        AdminStage.Waiting => null,
+        AdminStage.Changing => OutcomeOfChange(task),
+        AdminStage.Transferring => OutcomeOfTransfer(task),
+        AdminStage.Repairing => context.Divergence is null ? new AdminOutcome(AdminResult.Done, task.Member, repair.Status) : null,
+        _ => throw new NotSupportedException($"Unknown stage {task.Stage}."),
+    };
+
+    // A change is finished once its entry is applied here in the term that appended it, and the configuration is no longer joint. If the term ended
+    // before that, a later leader may or may not have kept the entry.
+    private AdminOutcome? OutcomeOfChange(AdminTask task)
+    {
+        RaftNode core = context.Core;
+        if (core.Term != task.Term)
+        {
+            return new AdminOutcome(AdminResult.Unknown, task.Member);
+        }
+
+        bool isApplied = core.AppliedIndex >= task.Index && core.AppliedIndex >= core.ConfigurationIndex && !core.Configuration.IsJoint;
+        return isApplied ? new AdminOutcome(AdminResult.Done, task.Member) : null;
+    }
+
+    private AdminOutcome? OutcomeOfTransfer(AdminTask task)
+    {
+        RaftNode core = context.Core;
+        if (core.Term != task.Term)
+        {
+            return core.Leader.IsNone ? null : new AdminOutcome(core.Leader == task.Member ? AdminResult.Done : AdminResult.NotTakenOver, core.Leader);
+        }
+
+        return context.IsLeader && core.TransferTarget.IsNone ? new AdminOutcome(AdminResult.NotTakenOver, task.Member) : null;
+    }
+
+    private void End(AdminTask task, AdminOutcome? outcome)
+    {
+        _tasks.Remove(task);
+        task.Then(outcome);
+    }
+}

@@ -1,0 +1,132 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Node.Recovery;
+
+/// <summary>What one data directory still holds of a cluster that has lost a majority of its members for good. It is read without starting a node and
+/// without changing anything.</summary>
+public sealed record QuorumLossRecovery
+{
+    /// <summary>The most entries in <see cref="Skipped"/>.</summary>
+    public const int MaxListed = 1000;
+
+    /// <summary>The node that the directory belongs to.</summary>
+    public required NodeIdentity Identity { get; init; }
+
+    /// <summary>The members as of the last entry.</summary>
+    public required Configuration Members { get; init; }
+
+    /// <summary>The node's term.</summary>
+    public required long Term { get; init; }
+
+    /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
+    public required EntryId Snapshot { get; init; }
+
+    /// <summary>The last durable entry here. Nothing is known about later ones.</summary>
+    public required EntryId Last { get; init; }
+
+    /// <summary>The last entry that this node knew to be committed. Nodes learn this late, so later entries may be committed too.</summary>
+    public required long CommitIndex { get; init; }
+
+    /// <summary>The last entry that this node is known to have applied when it ran; 0 if none is.</summary>
+    public long AppliedIndex { get; init; }
+
+    /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
+    public required long CommittedRevision { get; init; }
+
+    /// <summary>Bytes of an unfinished record left by a crash; this node had not acknowledged it.</summary>
+    public required long TornBytes { get; init; }
+
+    /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
+    public QuarantineNote? Quarantine { get; init; }
+
+    /// <summary>How the replay differs from what the log's writer computed; null if it does not.</summary>
+    public string? Mismatch { get; init; }
+
+    /// <summary>The entries that were not applied, on request. The list ends after <see cref="MaxListed"/>.</summary>
+    public required IReadOnlyList<SkippedEntry> Skipped { get; init; }
+
+    /// <summary>How many of all skipped entries are requests of clients.</summary>
+    public required long SkippedRequests { get; init; }
+
+    /// <summary>The state with every other entry applied, even those not known to be committed, because their writes may have been acknowledged.</summary>
+    public required KvStore Store { get; init; }
+
+    /// <summary>Reads a directory of a formed cluster.</summary>
+    /// <param name="beforeIndex">The first entry to skip; all later ones are skipped too. What the snapshot holds cannot be skipped.</param>
+    /// <exception cref="DataDirectoryException">Something in it is damaged, or its cluster was never formed.</exception>
+    /// <exception cref="ApplyException">An entry cannot be applied.</exception>
+    public static QuorumLossRecovery Read(IFileSystem files, DataDirectory directory, long beforeIndex = long.MaxValue)
+    {
+        if (directory.Identity is not { State: BootstrapPhase.Formed } identity)
+        {
+            throw new DataDirectoryException(directory.Path, -1, "this directory never belonged to a formed cluster, so there is nothing to recover");
+        }
+
+        SnapshotStore snapshots = SnapshotStore.OpenUnchanged(files, directory.SnapshotPath, identity.Cluster);
+        List<SkippedEntry> skipped = [];
+        long skippedRequests = 0;
+        StateReplay replay = new(snapshots, identity.Founders, maxKeptBytes: 0)
+        {
+            Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
+            Stop = (beforeIndex, Skip),
+        };
+        RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, new WalOptions(), replay.Snapshot, replay.Intake);
+        long committedRevision = replay.Store.Current.Revision;
+        foreach (EntryBatch batch in log.Batches)
+        {
+            replay.Apply(batch);
+        }
+
+        return new QuorumLossRecovery
+        {
+            Identity = identity,
+            Members = replay.BaseConfiguration,
+            Term = log.HardState.Term,
+            Snapshot = replay.Snapshot,
+            Last = replay.Applied,
+            CommitIndex = log.CommitIndex,
+            AppliedIndex = replay.Checkpoint.Entry.Index,
+            CommittedRevision = committedRevision,
+            TornBytes = log.TornBytes,
+            Quarantine = directory.Quarantine.Read(),
+            Mismatch = replay.Mismatch,
+            Skipped = skipped,
+            SkippedRequests = skippedRequests,
+            Store = replay.Store,
+        };
+
+        void Skip(Entry entry)
+        {
+            bool isCommand = entry.Kind == EntryKind.Command;
+            skippedRequests += isCommand && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
+            if (skipped.Count < MaxListed)
+            {
+                skipped.Add(new SkippedEntry(entry.Id, isCommand ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()));
+            }
+        }
+    }
+
+    /// <summary>Makes a new cluster with one member in the same directory, and keeps the old data next to it. A crash leaves one or the other.</summary>
+    /// <param name="directory">The directory, still locked.</param>
+    /// <param name="plan">The new cluster.</param>
+    /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the exchange.</exception>
+    public void Replace(IFileSystem files, DataDirectory directory, NewCluster plan)
+    {
+        directory.DiscardReplacement();
+        plan.Write(files, directory.ReplacementPath, Store, Last.Term);
+        directory.TakeReplacement();
+    }
+}
+
+/// <summary>An entry that a recovery gives up.</summary>
+/// <param name="Id">Its index and term.</param>
+/// <param name="Description">What it does and to which keys, without values.</param>
+public readonly record struct SkippedEntry(EntryId Id, string Description);

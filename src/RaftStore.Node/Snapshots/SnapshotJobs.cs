@@ -1,0 +1,88 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Raft;
+using RaftStore.Raft.Roles;
+using RaftStore.Storage;
+
+namespace RaftStore.Node.Snapshots;
+
+/// <summary>Write this state to a snapshot file.</summary>
+/// <param name="Reader">The state, captured in constant time. The saver disposes of it.</param>
+/// <param name="Metadata">Describes the state; the length is not known yet.</param>
+/// <param name="Room">What it takes from the disk, and what it frees.</param>
+internal sealed record SaveJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Room);
+
+/// <summary>Send the newest snapshot to a follower.</summary>
+/// <param name="Peer">The follower.</param>
+/// <param name="Term">The term in which this node leads.</param>
+/// <param name="LeastIndex">An older snapshot is of no use to the follower.</param>
+internal sealed record SendJob(NodeId Peer, long Term, long LeastIndex);
+
+/// <summary>A follower has said how much of the file it has.</summary>
+internal sealed record SendAnswer(InstallSnapshotResponse Response);
+
+/// <summary>The snapshot connection to a follower was reopened, so everything in flight is lost.</summary>
+internal sealed record ResendJob(NodeId Peer);
+
+/// <summary>Stop sending, because this node no longer leads.</summary>
+internal sealed record CancelSends;
+
+/// <summary>Stop sending snapshots that are not the newest, because the disk needs their space.</summary>
+internal sealed record GiveUpOldSends;
+
+/// <summary>Store a chunk that the core has accepted, or that belongs to the repair of a quarantined node.</summary>
+/// <param name="Replaces">True if the snapshot may replace one up to the same entry, because that is known to be wrong.</param>
+internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
+
+/// <summary>Mark this node as quarantined.</summary>
+internal sealed record MarkJob(QuarantineNote Note);
+
+/// <summary>Remove that mark.</summary>
+internal sealed record UnmarkJob;
+
+/// <summary>The mark is durable, or could not be written because the disk is full.</summary>
+internal sealed record QuarantineMarked(bool IsDurable);
+
+/// <summary>The mark is durably removed.</summary>
+internal sealed record QuarantineUnmarked;
+
+/// <summary>A snapshot is written and durable.</summary>
+internal sealed record SnapshotSaved(SnapshotMetadata Metadata);
+
+/// <summary>A snapshot could not be written because the disk is full.</summary>
+internal sealed record SnapshotNotSaved(SnapshotMetadata Metadata);
+
+/// <summary>The newest snapshot on this node's disk is damaged.</summary>
+internal sealed record SnapshotDamaged(SnapshotMetadata Metadata, string Reason);
+
+/// <summary>A chunk is ready to be sent.</summary>
+internal sealed record ChunkReady(NodeId Peer, long Term, PeerFrame Frame, SnapshotTransfer Progress);
+
+/// <summary>Sending to a follower has ended.</summary>
+/// <param name="IsInstalled">True if the follower has it; false if the transfer was abandoned.</param>
+internal sealed record SendEnded(NodeId Peer, long Term, bool IsInstalled);
+
+/// <summary>How much of a snapshot has been received, for its sender.</summary>
+/// <param name="IsChecking">True while the complete snapshot is being checked.</param>
+internal sealed record ReceiveProgress(NodeId Sender, long Term, EntryId LastIncluded, long NextOffsetBytes, bool IsChecking);
+
+/// <summary>The disk has no room for a snapshot from another node.</summary>
+/// <param name="NeededBytes">How much it needs.</param>
+internal sealed record SnapshotNeedsSpace(long NeededBytes);
+
+/// <summary>A received snapshot is complete, checked, and durable under its final name. The pump must answer with <see cref="LoadJob"/> or
+/// <see cref="SkipJob"/> before it gets the next one.</summary>
+internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetadata Metadata);
+
+/// <summary>Load the state from the newest snapshot.</summary>
+/// <param name="Dropped">The old state, to free first; null if there is none.</param>
+internal sealed record LoadJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
+
+/// <summary>Do not load the last received snapshot, because this node has committed as much by itself.</summary>
+internal sealed record SkipJob;
+
+/// <summary>How much of a snapshot is loaded.</summary>
+internal sealed record LoadProgress(EntryId LastIncluded, long DoneBytes);
+
+/// <summary>A snapshot is loaded.</summary>
+internal sealed record SnapshotLoaded(SnapshotMetadata Metadata, KvStore Store);

@@ -1,0 +1,54 @@
+using RaftStore.Node.Waiters;
+
+namespace RaftStore.Node.Threads;
+
+/// <summary>Decides what the pump's thread does in addition to the pump: write the log, and run callers' continuations. Waking another thread costs
+/// more than either, unless syncs are slow, or the pump's thread is busy while other cores are idle. Any thread may use it, unless a member says
+/// otherwise.</summary>
+internal sealed class InlinePolicy
+{
+    /// <summary>A write that takes longer than this delays the pump by more than waking another thread costs.</summary>
+    private const long SlowMicroseconds = 4000;
+
+    /// <summary>Below this, the pump's thread writes again. The gap between the two keeps it from switching back and forth.</summary>
+    private const long QuickMicroseconds = 1500;
+
+    private const double FullShare = 0.8;
+
+    /// <summary>Less than half of <see cref="FullShare"/>, because this thread is less busy once it has handed over some of its work.</summary>
+    private const double LightShare = 0.35;
+
+    private long _averageMicroseconds;
+    private long _workedMicroseconds;
+    private long _judgedMicroseconds;
+    private volatile bool _isSlow;
+    private volatile bool _isSpread;
+
+    /// <summary>True if the pump's thread writes the log.</summary>
+    public bool WritesOnPump => !_isSlow && !_isSpread;
+
+    /// <summary>On which threads callers continue.</summary>
+    public ResumeMode ResumeMode => _isSpread ? ResumeMode.NoneOnPump : ResumeMode.SomeOnPump;
+
+    /// <summary>Records the duration of a write with its sync. Called by the thread that writes the log.</summary>
+    public void Wrote(long microseconds)
+    {
+        _averageMicroseconds += (microseconds - _averageMicroseconds) / 8;
+        _isSlow = _averageMicroseconds >= (_isSlow ? QuickMicroseconds : SlowMicroseconds);
+        Worked(microseconds);
+    }
+
+    /// <summary>Records how long the pump or a write was busy.</summary>
+    public void Worked(long microseconds) => Interlocked.Add(ref _workedMicroseconds, microseconds);
+
+    /// <summary>Decides again, based on what happened since the last call. One thread.</summary>
+    /// <param name="microseconds">The time since the last call.</param>
+    /// <param name="idleCores">How many cores were idle in that time.</param>
+    public void Judge(long microseconds, double idleCores)
+    {
+        long worked = Interlocked.Read(ref _workedMicroseconds);
+        double share = (double)(worked - _judgedMicroseconds) / microseconds;
+        _judgedMicroseconds = worked;
+        _isSpread = _isSpread ? idleCores >= 0.5 && share >= LightShare : idleCores >= 1 && share >= FullShare;
+    }
+}

@@ -1,0 +1,143 @@
+namespace RaftStore.Node.Threads;
+
+/// <summary>Decides which of a node's two main threads runs the pump and which writes the log.</summary>
+/// <remarks>
+/// While syncs are quick, one thread does both in turn and the other sleeps: waking a thread costs more than a quick sync, and what arrives during
+/// the sync becomes the next batch. A sync that hangs cannot be interrupted, so the pump moves instead: the sleeping thread takes it over, and the
+/// first one stays with the log.
+/// </remarks>
+internal sealed class ThreadRoles(Func<long> nowMs)
+{
+    /// <summary>How long a write may block the pump before the other thread takes it over: a fifth of the heartbeat interval.</summary>
+    public const int TakeOverMs = 20;
+
+    private const long NotWriting = -1;
+
+    // A plain object rather than a Lock: the idle thread waits on it.
+    private readonly object _gate = new();
+    private bool _isPumpTaken;
+    private bool _isLogTaken;
+    private bool _isLogOffered;
+    private bool _isOver;
+    private long _pumpWritesSinceMs = NotWriting;
+
+    /// <summary>Waits until there is work for the calling thread, which has none now.</summary>
+    public Duty Await()
+    {
+        lock (_gate)
+        {
+            while (true)
+            {
+                if (TakeLocked() is { } duty)
+                {
+                    return duty;
+                }
+
+                Monitor.Wait(_gate, TakeOverMs);
+            }
+        }
+    }
+
+    /// <summary>Called by the pump's thread before it writes the log itself.</summary>
+    /// <returns>False if the other thread has the log and will write.</returns>
+    public bool TryBeginWriting()
+    {
+        lock (_gate)
+        {
+            if (_isLogTaken || _isLogOffered)
+            {
+                return false;
+            }
+
+            _isLogTaken = true;
+            _pumpWritesSinceMs = nowMs();
+            return true;
+        }
+    }
+
+    /// <summary>Called by the pump's thread after it has written.</summary>
+    /// <returns>False if the write took so long that the other thread now runs the pump. The caller then stays with the log.</returns>
+    public bool EndWriting()
+    {
+        lock (_gate)
+        {
+            if (_pumpWritesSinceMs == NotWriting)
+            {
+                return false;
+            }
+
+            _pumpWritesSinceMs = NotWriting;
+            _isLogTaken = false;
+            return true;
+        }
+    }
+
+    /// <summary>Called by the pump's thread to leave the log to the other thread, which is woken if it is idle.</summary>
+    public void OfferLog()
+    {
+        lock (_gate)
+        {
+            if (!_isLogTaken && !_isLogOffered)
+            {
+                _isLogOffered = true;
+                Monitor.Pulse(_gate);
+            }
+        }
+    }
+
+    /// <summary>Called by the log's thread to become idle, unless there is something to write, which the pump may be counting on.</summary>
+    /// <returns>True if it is idle now.</returns>
+    public bool TryLeaveLog(Func<bool> hasWork)
+    {
+        lock (_gate)
+        {
+            if (hasWork())
+            {
+                return false;
+            }
+
+            _isLogTaken = false;
+            return true;
+        }
+    }
+
+    /// <summary>Assigns no more work, except for a log that was offered before.</summary>
+    public void End()
+    {
+        lock (_gate)
+        {
+            _isOver = true;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    private Duty? TakeLocked()
+    {
+        if (_isLogOffered)
+        {
+            _isLogOffered = false;
+            _isLogTaken = true;
+            return Duty.Log;
+        }
+
+        if (_isOver)
+        {
+            return Duty.None;
+        }
+
+        if (!_isPumpTaken)
+        {
+            _isPumpTaken = true;
+            return Duty.Pump;
+        }
+
+        if (_pumpWritesSinceMs != NotWriting && nowMs() - _pumpWritesSinceMs >= TakeOverMs)
+        {
+            // The other thread keeps the log.
+            _pumpWritesSinceMs = NotWriting;
+            return Duty.Pump;
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,92 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Text;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
+using Row = (byte[] Key, byte[] Value);
+
+namespace RaftStore.Server.Api.Etcd.Backups;
+
+/// <summary>Writes the keys and leases of a state as etcd's database file, compacted at the state's revision (ADR 24).</summary>
+internal static class EtcdDatabase
+{
+    /// <summary>Writes the file while it is enumerated, one key per step, so that the caller can wait for the receiver between steps.</summary>
+    /// <returns>For each step, the pages written so far.</returns>
+    public static IEnumerable<long> WriteInSteps(KvReader reader, IBufferWriter<byte> target)
+    {
+        KvView view = reader.View;
+        (string, IEnumerable<Row>)[] buckets = [("key", Keys(reader.ItemsByRevision())), ("lease", Leases(view)), ("meta", Compaction(view.Revision))];
+
+        // The file begins with its length, and we cannot go back in a stream. So a first run only counts the pages.
+        ArrayBufferWriter<byte> discarded = new();
+        BoltPages counted = new(discarded);
+        foreach (long _ in Write(buckets, counted, pageCount: 0))
+        {
+            discarded.ResetWrittenCount();
+            yield return 0;
+        }
+
+        foreach (long written in Write(buckets, new BoltPages(target), counted.Count))
+        {
+            yield return written;
+        }
+    }
+
+    private static IEnumerable<long> Write((string Name, IEnumerable<Row> Rows)[] buckets, BoltPages pages, long pageCount)
+    {
+        pages.WriteStart(pageCount);
+        BoltTree root = new(pages, BoltTree.Content.Buckets);
+        foreach ((string name, IEnumerable<Row> rows) in buckets)
+        {
+            BoltTree tree = new(pages, BoltTree.Content.Values);
+            foreach (Row row in rows)
+            {
+                tree.Add(row.Key, row.Value);
+                yield return pages.Count;
+            }
+
+            // A bucket is its root page, and a counter that etcd does not use.
+            byte[] bucket = new byte[2 * sizeof(long)];
+            BinaryPrimitives.WriteInt64LittleEndian(bucket, tree.Complete());
+            root.Add(Encoding.ASCII.GetBytes(name), bucket);
+        }
+
+        root.Complete();
+    }
+
+    private static IEnumerable<Row> Keys(IEnumerable<KvItem> items)
+    {
+        ArrayBufferWriter<byte> scratch = new();
+        (long revision, long place) = (0, 0);
+        foreach (KvItem item in items)
+        {
+            (revision, place) = (item.ModRevision, item.ModRevision == revision ? place + 1 : 0);
+            yield return (RevisionKey(revision, place), EtcdMarshaller<KeyValue>.Encode(item.ToMessage(), scratch));
+        }
+    }
+
+    private static IEnumerable<Row> Leases(KvView view)
+    {
+        ArrayBufferWriter<byte> scratch = new();
+        IEnumerable<KvLease> all = view.Table<LeasesView>().All;
+
+        // In byte order, negative ids come last.
+        return all.Where(lease => lease.Id > 0).Concat(all.Where(lease => lease.Id < 0)).Select(lease =>
+            (BigEndian(lease.Id), EtcdMarshaller<StoredLease>.Encode(new StoredLease { Id = lease.Id, Ttl = (lease.TtlMs + 999) / 1000 }, scratch)));
+    }
+
+    private static Row[] Compaction(long revision) =>
+        [("finishedCompactRev"u8.ToArray(), RevisionKey(revision, place: 0)), ("scheduledCompactRev"u8.ToArray(), RevisionKey(revision, place: 0))];
+
+    /// <summary>How etcd names a change: by its revision, and its place among the changes of that revision.</summary>
+    private static byte[] RevisionKey(long revision, long place) => [.. BigEndian(revision), (byte)'_', .. BigEndian(place)];
+
+    private static byte[] BigEndian(long number)
+    {
+        byte[] bytes = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(bytes, number);
+        return bytes;
+    }
+}

@@ -1,0 +1,70 @@
+using System.Buffers;
+using System.Security.Cryptography;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Node;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+using RaftStore.Storage.Snapshots;
+
+namespace RaftStore.Server.Api.Etcd.Backups;
+
+/// <summary>Answers <c>etcdctl snapshot save</c> with a file that both etcd's tools and ours can restore; <see cref="EmbeddedSnapshot"/> draws it.</summary>
+/// <param name="version">The version of etcd that can restore it.</param>
+internal sealed class SnapshotCall(NodeHost host, BackupService backups, string version)
+{
+    /// <summary>The most bytes in one answer.</summary>
+    private const int BlobBytes = 64 << 10;
+
+    /// <summary>Sends this node's state.</summary>
+    public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> answers)
+    {
+        if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(captured, answers, call.Cancelled)) is { } refused)
+        {
+            // etcd's "too many requests" would not say what to do.
+            throw refused.Type == ProblemType.Overloaded ? new RpcException(new Status(StatusCode.ResourceExhausted, refused.Detail)) : EtcdErrors.Of(refused);
+        }
+    }
+
+    private async Task SendAsync(CapturedState captured, IServerStreamWriter<SnapshotResponse> answers, CancellationToken cancellationToken)
+    {
+        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, captured.Dropped);
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        ArrayBufferWriter<byte> piece = new(2 * BlobBytes);
+        await SendStepsAsync(EtcdDatabase.WriteInSteps(captured.Reader, piece));
+
+        using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => piece.Write(bytes));
+        await SendStepsAsync(captured.Reader.WriteSnapshotInSteps(encoder));
+        encoder.Complete();
+        piece.Write(EmbeddedSnapshot.PaddingAfter(encoder.LengthBytes));
+        await SendPieceAsync();
+        piece.Write(hash.GetHashAndReset());
+        await SendPieceAsync();
+
+        async Task SendStepsAsync(IEnumerable<long> steps)
+        {
+            foreach (long _ in steps)
+            {
+                cutOff.Token.ThrowIfCancellationRequested();
+                if (piece.WrittenCount >= BlobBytes)
+                {
+                    await SendPieceAsync();
+                }
+            }
+        }
+
+        async Task SendPieceAsync()
+        {
+            hash.AppendData(piece.WrittenSpan);
+            for (int sent = 0; sent < piece.WrittenCount; sent += BlobBytes)
+            {
+                ReadOnlyMemory<byte> blob = piece.WrittenMemory.Slice(sent, Math.Min(BlobBytes, piece.WrittenCount - sent));
+                cutOff.CancelAfter(BackupService.Patience);
+                SnapshotResponse response = new() { Header = host.HeaderAt(captured.View.Revision), Blob = blob, Version = version };
+                await answers.WriteAsync(response, cutOff.Token);
+            }
+
+            piece.ResetWrittenCount();
+        }
+    }
+}

@@ -1,0 +1,158 @@
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Etcd;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Limits;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Charges the <see cref="MemoryBudget"/> for calls whose clients may be slow: long requests that have not arrived yet, and long responses that
+/// nobody has read yet.</summary>
+internal sealed class CallMemory(MemoryBudget budget)
+{
+    /// <summary>Less than this is not counted. The number of calls limits it.</summary>
+    public const int FreeBytes = 4 << 10;
+
+    /// <summary>gRPC's clients take less than 2 GiB in one message.</summary>
+    private const long MaxResponseBytes = int.MaxValue - (32 << 20);
+
+    /// <summary>In base64, with its names, an item takes up to this many times as much as in protobuf.</summary>
+    private const int JsonFactor = 2;
+
+    private static readonly TimeSpan PublicPatience = TimeSpan.FromSeconds(10);
+
+    private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
+
+    /// <summary>Checks the length of a request that anybody may send.</summary>
+    public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
+
+    /// <summary>The memory for sending items in chunks, in bytes.</summary>
+    public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
+
+    /// <summary>Counts a request while it arrives.</summary>
+    /// <param name="isPublic">True if anybody may send it. Then it must be short and arrive soon, so that strangers take nothing of the shared memory.</param>
+    public void Watch(HttpContext context, bool isPublic = false)
+    {
+        if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } server)
+        {
+            // gRPC has a limit of its own, for each message.
+            server.MaxRequestBodySize = null;
+        }
+
+        ArrivingRequest request = new(budget.Requests, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicPatience) : null);
+        context.Features.Set<IRequestBodyPipeFeature>(request);
+        context.Response.RegisterForDispose(request);
+    }
+
+    /// <summary>Holds the memory for a response until the request ends.</summary>
+    /// <param name="response">The response, which is not encoded yet.</param>
+    /// <param name="isJson">True if it is sent as JSON.</param>
+    /// <returns>True if it is long.</returns>
+    /// <exception cref="Grpc.Core.RpcException">There is no memory for it now.</exception>
+    public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
+    {
+        long heldBytes = SizeOf(response);
+        DeferredItems[] deferred = response is PutResponse ? [] : [.. DeferredItems.In(response)];
+        if (heldBytes <= FreeBytes && deferred.Length == 0)
+        {
+            return false;
+        }
+
+        long bytes = (3 * heldBytes) + deferred.Select(items => Math.Min(2 * items.EncodedBytes, BytesForChunks(items.LongestBytes))).Append(0).Max();
+        bytes *= isJson ? JsonFactor : 1;
+        Problem? refused = !isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes ? new Problem(ProblemType.RangeTooLarge, "")
+            : heldBytes > ResponseMemory.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
+        if (refused is not null)
+        {
+            throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);
+        }
+
+        return true;
+    }
+
+    /// <summary>Waits until there is memory to send a message of a watch. Give it back when the client has the message.</summary>
+    public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
+        ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
+
+    /// <summary>A plain refusal would tell the client that nothing has happened.</summary>
+    private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
+        || (response is TxnResponse { Responses: { } parts }
+            && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
+
+    private static long SizeOf<T>(T answer) => answer switch
+    {
+        RangeResponse { Kvs: { } items } => SizeOf(items),
+        DeleteRangeResponse { PrevKvs: { } items } => SizeOf(items),
+        PutResponse { PrevKv: { } item } => item.Key.Length + item.Value.Length,
+        TxnResponse { Responses: { } parts } => parts.Sum(
+            part => SizeOf(part.ResponseRange) + SizeOf(part.ResponseDeleteRange) + SizeOf(part.ResponsePut) + SizeOf(part.ResponseTxn)),
+        LeaseTimeToLiveResponse { Keys: { } keys } => keys.Sum(key => (long)key.Length + sizeof(long)),
+        LeaseLeasesResponse { Leases: { } leases } => (long)leases.Count * sizeof(long),
+        _ => 0,
+    };
+
+    private static long SizeOf(List<KeyValue> items)
+    {
+        long bytes = 0;
+        foreach (KeyValue item in items)
+        {
+            bytes += item.Key.Length + item.Value.Length;
+        }
+
+        return bytes;
+    }
+
+    /// <summary>The body of a request, which counts what is held of it.</summary>
+    /// <param name="publicDeadline">Null unless anybody may send the request.</param>
+    private sealed class ArrivingRequest(MemoryLimiter memory, PipeReader body, CancellationTokenSource? publicDeadline)
+        : PipeReader, IRequestBodyPipeFeature, IDisposable
+    {
+        private MemoryLimiter.Permit? _permit;
+
+        public PipeReader Reader => this;
+
+        public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+        {
+            ReadResult read = await body.ReadAsync(publicDeadline?.Token ?? cancellationToken);
+            Hold(read.Buffer.Length);
+            return read;
+        }
+
+        public override bool TryRead(out ReadResult result)
+        {
+            bool isThere = body.TryRead(out result);
+            Hold(isThere ? result.Buffer.Length : 0);
+            return isThere;
+        }
+
+        public override void AdvanceTo(SequencePosition consumed) => body.AdvanceTo(consumed);
+
+        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => body.AdvanceTo(consumed, examined);
+
+        public override void CancelPendingRead() => body.CancelPendingRead();
+
+        public override void Complete(Exception? exception = null) => body.Complete(exception);
+
+        public void Dispose()
+        {
+            publicDeadline?.Dispose();
+            _permit?.Dispose();
+        }
+
+        private void Hold(long bytes)
+        {
+            if (bytes > (_permit?.Bytes ?? FreeBytes))
+            {
+                if (publicDeadline is not null)
+                {
+                    throw EtcdErrors.Of(TooLongForPublic);
+                }
+
+                // Each request is its own owner: one connection may carry the puts of a whole program.
+                _permit?.Dispose();
+                _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests();
+            }
+        }
+    }
+}

@@ -1,0 +1,124 @@
+using System.Buffers;
+using System.Numerics;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Limits;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Stands in a response for items that are still in the store. They are encoded from there while the client reads. To the serializers
+/// it is an empty list.</summary>
+internal sealed class DeferredItems : List<KeyValue>
+{
+    private readonly RangeCursor _cursor;
+    private int _items;
+
+    private DeferredItems(RangeCursor cursor) => _cursor = cursor;
+
+    /// <summary>The length of their encoding, in bytes.</summary>
+    public long EncodedBytes { get; private set; }
+
+    /// <summary>The encoded length of the longest, in bytes.</summary>
+    public int LongestBytes { get; private set; }
+
+    /// <summary>Reads a range for a response: at once if it is short, otherwise only its length. Then the reader must outlast the request.</summary>
+    /// <returns>The items, and whether the query's limit left out some.</returns>
+    public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
+    {
+        if (call.Http is { } http && cursor.MeasureSorting() is > CallMemory.FreeBytes and long sortingBytes
+            && await responses.HoldAsync(http, sortingBytes) is { } refused)
+        {
+            throw EtcdErrors.OfMemory(refused);
+        }
+
+        DeferredItems items = new(cursor);
+        cursor.Visit(items.Measure);
+        bool more = cursor.More;
+        cursor.Reset();
+        return (call.Http is null || items.EncodedBytes <= CallMemory.FreeBytes ? items.Read() : items, more);
+    }
+
+    /// <summary>All such lists in a response.</summary>
+    public static IEnumerable<DeferredItems> In(object? response) => response switch
+    {
+        RangeResponse { Kvs: DeferredItems items } => [items],
+        DeleteRangeResponse { PrevKvs: DeferredItems items } => [items],
+        TxnResponse { Responses: { } parts } => parts.SelectMany(part => In(part.ResponseRange ?? part.ResponseDeleteRange ?? (object?)part.ResponseTxn)),
+        _ => [],
+    };
+
+    /// <summary>The length of a number in protobuf, in bytes.</summary>
+    public static int LengthOf(long number) => (BitOperations.Log2(unchecked((ulong)number) | 1) / 7) + 1;
+
+    /// <summary>Writes a field's tag, and its number or the length of its bytes.</summary>
+    /// <param name="field">Below 16.</param>
+    /// <returns>The rest of the span.</returns>
+    public static Span<byte> WriteField(Span<byte> target, int field, long number, bool isLength)
+    {
+        int length = 0;
+        target[length++] = (byte)((field << 3) | (isLength ? 2 : 0));
+        ulong rest = unchecked((ulong)number);
+        for (; rest >= 0x80; rest >>= 7)
+        {
+            target[length++] = unchecked((byte)(rest | 0x80));
+        }
+
+        target[length++] = (byte)rest;
+        return target[length..];
+    }
+
+    /// <summary>Copies the items while they are enumerated.</summary>
+    public IEnumerable<KeyValue> Items() => _cursor.Items().Select(item => item.ToMessage());
+
+    /// <summary>Encodes the next items, about <see cref="ResponseMemory.ChunkBytes"/>, as a repeated field.</summary>
+    /// <returns>True after the last one.</returns>
+    public bool WriteChunk(IBufferWriter<byte> target, int field)
+    {
+        int written = 0;
+        return _cursor.Visit((in KvItemSpan item) =>
+        {
+            if (written >= ResponseMemory.ChunkBytes)
+            {
+                return false;
+            }
+
+            written += Write(target, field, item);
+            return true;
+        });
+    }
+
+    /// <summary>The length of a <see cref="KeyValue"/>. Fields with their default value are left out.</summary>
+    private static int LengthOf(in KvItemSpan item) => FieldLength(item.Key.Length) + item.Key.Length + FieldLength(item.CreateRevision)
+        + FieldLength(item.ModRevision) + FieldLength(item.Version) + FieldLength(item.ValueLength) + item.ValueLength + FieldLength(item.Lease);
+
+    private static int FieldLength(long number) => number == 0 ? 0 : 1 + LengthOf(number);
+
+    private static int Write(IBufferWriter<byte> target, int field, in KvItemSpan item)
+    {
+        int length = LengthOf(item);
+        int total = FieldLength(length) + length;
+        Span<byte> rest = WriteField(target.GetSpan(total), field, length, isLength: true);
+        rest = WriteField(rest, 1, item.Key.Length, isLength: true);
+        item.Key.CopyTo(rest);
+        rest = rest[item.Key.Length..];
+        rest = WriteField(rest, 2, item.CreateRevision, isLength: false);
+        rest = WriteField(rest, 3, item.ModRevision, isLength: false);
+        rest = WriteField(rest, 4, item.Version, isLength: false);
+        rest = item.ValueLength == 0 ? rest : WriteField(rest, 5, item.ValueLength, isLength: true);
+        item.CopyValueTo(rest);
+        _ = item.Lease == 0 ? rest : WriteField(rest[item.ValueLength..], 6, item.Lease, isLength: false);
+        target.Advance(total);
+        return total;
+    }
+
+    private bool Measure(in KvItemSpan item)
+    {
+        int length = LengthOf(item);
+        (_items, LongestBytes, EncodedBytes) = (_items + 1, Math.Max(LongestBytes, length), EncodedBytes + FieldLength(length) + length);
+        return true;
+    }
+
+    private List<KeyValue> Read() => _items == 0 ? [] : [.. Items()];
+}

@@ -1,0 +1,163 @@
+using Grpc.AspNetCore.Server.Model;
+using RaftStore.Etcd;
+using RaftStore.Server.Api.Etcd.Backups;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Security;
+using RaftStore.Server.Service;
+using RaftStore.Server.Settings;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>The API of etcd 3, for its clients. It has no rules of its own: it translates requests for <see cref="StoreService"/>.</summary>
+internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
+{
+    private readonly CallGuard _guard;
+    private readonly EtcdMethod[] _methods;
+
+    /// <summary>Serves the node that <paramref name="host"/> runs.</summary>
+    public EtcdApi(NodeHost host, StoreService store, MemberService membership, AuthService auth, BackupService backups, Passwords passwords, BodyReader bodies,
+        ServerSettings settings)
+    {
+        _guard = new CallGuard(host, settings);
+        if (!settings.ServesEtcd)
+        {
+            (_methods, Routes) = ([], []);
+            return;
+        }
+
+        EtcdMaintenanceService maintenance = new(host, store, membership, settings);
+        _methods =
+        [
+            .. Data(host, store, _guard, settings), .. Leases(host, store, settings), .. Members(host, store, membership, settings),
+            .. Maintenance(maintenance, new SnapshotCall(host, backups, maintenance.ClusterVersion)), .. Auth(new EtcdAuthService(host, auth, passwords)),
+        ];
+        JsonGateway gateway = new(store, bodies, _guard);
+        Routes =
+        [
+            .. _methods.SelectMany(method => method.ToRoutes(gateway)),
+            new ApiRoute("etcd", "/version", "GET", Needs.Nothing, Right.None, maintenance.VersionAsync) { IsProbe = true },
+        ];
+    }
+
+    /// <summary>Its routes.</summary>
+    public IReadOnlyList<ApiRoute> Routes { get; }
+
+    /// <summary>Called when a gRPC call begins to arrive.</summary>
+    public void Begin(HttpContext context, in ApiRequest request)
+        => _guard.Memory.Watch(context, isPublic: request.Route.Right == Right.None || request.Caller.Refusal is not null);
+
+    /// <summary>From now on streams end: the process is about to.</summary>
+    public void BeginStopping() => _guard.BeginStopping();
+
+    /// <inheritdoc/>
+    public void Dispose() => _guard.Dispose();
+
+    /// <inheritdoc/>
+    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<EtcdApi> context)
+    {
+        foreach (EtcdMethod method in _methods)
+        {
+            method.AddTo(context, _guard);
+        }
+    }
+
+    private static EtcdMethod[] Data(NodeHost host, StoreService store, CallGuard guard, ServerSettings settings)
+    {
+        EtcdKvService keys = new(host, store);
+        EtcdTxnService transactions = new(host, store);
+        QueueCalls queues = new(host, store, keys, transactions, guard.Stopping);
+        EtcdWatchService watches = new(host, store, guard.Memory, TimeSpan.FromMilliseconds(settings.EtcdProgressMs));
+        return
+        [
+            new UnaryMethod<RangeRequest, RangeResponse>(EtcdMethods.Range, Right.Keys, keys.RangeAsync, "/kv/range"),
+            new StreamMethod<RangeRequest, RangeStreamResponse>(EtcdMethods.RangeStream, Right.Keys, keys.RangeStreamAsync) { IsLongRunning = false },
+            new UnaryMethod<PutRequest, PutResponse>(EtcdMethods.Put, Right.Keys, keys.PutAsync, "/kv/put"),
+            new UnaryMethod<DeleteRangeRequest, DeleteRangeResponse>(EtcdMethods.DeleteRange, Right.Keys, keys.DeleteRangeAsync, "/kv/deleterange"),
+            new UnaryMethod<TxnRequest, TxnResponse>(EtcdMethods.Txn, Right.Keys, transactions.TxnAsync, "/kv/txn"),
+            new UnaryMethod<CompactionRequest, CompactionResponse>(EtcdMethods.Compact, Right.Settings, keys.CompactAsync, "/kv/compaction"),
+            new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, Right.Keys, watches.WatchAsync, "/watch") { AdmitsStrangers = true },
+            new UnaryMethod<LockRequest, LockResponse>(EtcdMethods.Lock, Right.Keys, queues.LockAsync, "/lock/lock") { IsLongRunning = true },
+            new UnaryMethod<UnlockRequest, HeaderResponse>(EtcdMethods.Unlock, Right.Keys, queues.UnlockAsync, "/lock/unlock"),
+            new UnaryMethod<CampaignRequest, CampaignResponse>(EtcdMethods.Campaign, Right.Keys, queues.CampaignAsync, "/election/campaign")
+            {
+                IsLongRunning = true,
+            },
+            new UnaryMethod<ProclaimRequest, HeaderResponse>(EtcdMethods.Proclaim, Right.Keys, queues.ProclaimAsync, "/election/proclaim"),
+            new UnaryMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Leader, Right.Keys, queues.LeaderAsync, "/election/leader"),
+            new StreamMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Observe, Right.Keys, queues.ObserveAsync, "/election/observe"),
+            new UnaryMethod<ResignRequest, HeaderResponse>(EtcdMethods.Resign, Right.Keys, queues.ResignAsync, "/election/resign"),
+        ];
+    }
+
+    private static EtcdMethod[] Leases(NodeHost host, StoreService store, ServerSettings settings)
+    {
+        EtcdLeaseService leases = new(host, store, settings);
+        return
+        [
+            new UnaryMethod<LeaseGrantRequest, LeaseGrantResponse>(EtcdMethods.LeaseGrant, Right.Known, leases.GrantAsync, "/lease/grant"),
+            new UnaryMethod<LeaseRevokeRequest, LeaseRevokeResponse>(
+                EtcdMethods.LeaseRevoke, Right.Known, leases.RevokeAsync, "/lease/revoke", "/kv/lease/revoke"),
+            new StreamMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(EtcdMethods.LeaseKeepAlive, Right.Known, leases.KeepAliveAsync, "/lease/keepalive"),
+            new UnaryMethod<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(
+                EtcdMethods.LeaseTimeToLive, Right.Known, leases.TimeToLiveAsync, "/lease/timetolive", "/kv/lease/timetolive"),
+            new UnaryMethod<LeaseLeasesRequest, LeaseLeasesResponse>(
+                EtcdMethods.LeaseLeases, Right.Known, leases.LeasesAsync, "/lease/leases", "/kv/lease/leases"),
+        ];
+    }
+
+    private static EtcdMethod[] Members(NodeHost host, StoreService store, MemberService membership, ServerSettings settings)
+    {
+        EtcdClusterService members = new(host, store, membership, usesTls: settings.PeerTls is not null);
+        return
+        [
+            new UnaryMethod<MemberListRequest, MembersResponse>(EtcdMethods.MemberList, Right.Known, members.ListAsync, "/cluster/member/list"),
+            new UnaryMethod<MemberAddRequest, MemberAddResponse>(EtcdMethods.MemberAdd, Right.Members, members.AddAsync, "/cluster/member/add"),
+            new UnaryMethod<MemberIdRequest, MembersResponse>(EtcdMethods.MemberRemove, Right.Members, members.RemoveAsync, "/cluster/member/remove"),
+            new UnaryMethod<MemberUpdateRequest, MembersResponse>(EtcdMethods.MemberUpdate, Right.Members, members.UpdateAsync, "/cluster/member/update"),
+            new UnaryMethod<MemberIdRequest, MembersResponse>(EtcdMethods.MemberPromote, Right.Members, members.PromoteAsync, "/cluster/member/promote"),
+        ];
+    }
+
+    private static EtcdMethod[] Maintenance(EtcdMaintenanceService maintenance, SnapshotCall snapshots)
+    {
+        return
+        [
+            new UnaryMethod<EmptyRequest, StatusResponse>(
+                EtcdMethods.Status, Right.None, maintenance.StatusAsync, "/maintenance/status") { Needs = Needs.Cluster },
+            new UnaryMethod<AlarmRequest, AlarmResponse>(
+                EtcdMethods.Alarm, Right.Known, maintenance.AlarmAsync, "/maintenance/alarm") { Needs = Needs.Cluster },
+            new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.Defragment, Right.Settings, maintenance.DefragmentAsync, "/maintenance/defragment"),
+            new UnaryMethod<EmptyRequest, HashResponse>(EtcdMethods.Hash, Right.Snapshot, maintenance.HashAsync, "/maintenance/hash"),
+            new UnaryMethod<HashKvRequest, HashResponse>(EtcdMethods.HashKv, Right.Snapshot, maintenance.HashKvAsync, "/maintenance/hashkv"),
+            new StreamMethod<EmptyRequest, SnapshotResponse>(EtcdMethods.Snapshot, Right.Snapshot, snapshots.SnapshotAsync, "/maintenance/snapshot"),
+            new UnaryMethod<MoveLeaderRequest, HeaderResponse>(
+                EtcdMethods.MoveLeader, Right.Members, maintenance.MoveLeaderAsync, "/maintenance/transfer-leadership"),
+            new UnaryMethod<DowngradeRequest, HeaderResponse>(EtcdMethods.Downgrade, Right.Settings, EtcdMaintenanceService.DowngradeAsync, "/maintenance/downgrade"),
+            new UnaryMethod<HealthCheckRequest, HealthCheckResponse>(
+                EtcdMethods.HealthCheck, Right.None, maintenance.CheckHealthAsync) { Needs = Needs.Nothing },
+        ];
+    }
+
+    private static EtcdMethod[] Auth(EtcdAuthService auth) =>
+    [
+        new UnaryMethod<AuthenticateRequest, AuthenticateResponse>(EtcdMethods.Authenticate, Right.None, auth.AuthenticateAsync, "/auth/authenticate"),
+        new UnaryMethod<EmptyRequest, AuthStatusResponse>(EtcdMethods.AuthStatus, Right.None, auth.StatusAsync, "/auth/status"),
+        new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.AuthEnable, Right.Auth, auth.EnableAsync, "/auth/enable"),
+        new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.AuthDisable, Right.Auth, auth.DisableAsync, "/auth/disable"),
+        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserAdd, Right.Auth, auth.AddUserAsync, "/auth/user/add"),
+        new UnaryMethod<AuthNameRequest, AuthRolesResponse>(EtcdMethods.UserGet, Right.Known, auth.GetUserAsync, "/auth/user/get"),
+        new UnaryMethod<EmptyRequest, AuthUsersResponse>(EtcdMethods.UserList, Right.Auth, auth.ListUsersAsync, "/auth/user/list"),
+        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserDelete, Right.Auth, auth.DeleteUserAsync, "/auth/user/delete"),
+        new UnaryMethod<UserChangePasswordRequest, HeaderResponse>(
+            EtcdMethods.UserChangePassword, Right.Auth | Right.OrSelf, auth.ChangePasswordAsync, "/auth/user/changepw"),
+        new UnaryMethod<UserGrantRoleRequest, HeaderResponse>(EtcdMethods.UserGrantRole, Right.Auth, auth.GrantRoleAsync, "/auth/user/grant"),
+        new UnaryMethod<UserRevokeRoleRequest, HeaderResponse>(EtcdMethods.UserRevokeRole, Right.Auth, auth.RevokeRoleAsync, "/auth/user/revoke"),
+        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.RoleAdd, Right.Auth, auth.AddRoleAsync, "/auth/role/add"),
+        new UnaryMethod<AuthRoleRequest, AuthRoleGetResponse>(EtcdMethods.RoleGet, Right.Known, auth.GetRoleAsync, "/auth/role/get"),
+        new UnaryMethod<EmptyRequest, AuthRolesResponse>(EtcdMethods.RoleList, Right.Auth, auth.ListRolesAsync, "/auth/role/list"),
+        new UnaryMethod<AuthRoleRequest, HeaderResponse>(EtcdMethods.RoleDelete, Right.Auth, auth.DeleteRoleAsync, "/auth/role/delete"),
+        new UnaryMethod<RoleGrantPermissionRequest, HeaderResponse>(EtcdMethods.RoleGrantPermission, Right.Auth, auth.GrantPermissionAsync, "/auth/role/grant"),
+        new UnaryMethod<AuthRoleRequest, HeaderResponse>(EtcdMethods.RoleRevokePermission, Right.Auth, auth.RevokePermissionAsync, "/auth/role/revoke"),
+    ];
+}

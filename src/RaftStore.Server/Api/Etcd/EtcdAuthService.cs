@@ -1,0 +1,216 @@
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
+internal sealed class EtcdAuthService(NodeHost host, AuthService auth, Security.Passwords passwords)
+{
+    private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+
+    /// <summary>Tells whether rights are checked.</summary>
+    public Task<AuthStatusResponse> StatusAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new AuthStatusResponse
+    {
+        Header = host.Header(),
+        Enabled = auth.IsEnabled,
+        AuthRevision = (ulong)(host.Replica!.View?.Table<AuthView>().Revision ?? 0),
+    });
+
+    /// <summary>Turns the checks on. For that, etcd wants a user who is called root.</summary>
+    public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, rules =>
+        rules.FindUser(AuthRole.Root) is not { } root ? throw EtcdErrors.Precondition("root user does not exist")
+        : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
+        : new AuthChange(rules.Revision, IsEnabled: true));
+
+    /// <summary>Turns the checks off.</summary>
+    public Task<HeaderResponse> DisableAsync(EtcdCall call, EmptyRequest request) =>
+        ChangeAsync(call, rules => new AuthChange(rules.Revision, IsEnabled: false));
+
+    /// <summary>Gives a user a token for their password.</summary>
+    public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
+    {
+        // It may have arrived compressed, and may have to wait.
+        if (await CallMemory.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)) is { } tooLong)
+        {
+            throw EtcdErrors.Of(tooLong);
+        }
+
+        if (!auth.IsEnabled)
+        {
+            throw EtcdErrors.AuthNotEnabled();
+        }
+
+        (NewToken? made, Problem? refused) = await auth.LogInAsync(call.Service, request.Name ?? "", request.Password ?? "");
+        return made is not null ? new AuthenticateResponse { Header = host.Header(), Token = made.Token }
+            : throw (refused!.Type == ProblemType.Unauthenticated ? EtcdErrors.WrongPassword() : EtcdErrors.Of(refused));
+    }
+
+    /// <summary>Creates a user.</summary>
+    public async Task<HeaderResponse> AddUserAsync(EtcdCall call, AuthNameRequest request)
+    {
+        string name = CheckName(request.Name, "user name is empty");
+        string hash = request.Options?.NoPassword == true ? "" : await HashAsync(request.Password, request.HashedPassword);
+        return await ChangeAsync(call, rules => rules.FindUser(name) is null
+            ? AuthService.ChangeUser(rules, name, hash, roles: []).Change! : throw EtcdErrors.Precondition("user name already exists"));
+    }
+
+    /// <summary>Changes a user's password. As in etcd, one who was added without a password gets none.</summary>
+    public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, UserChangePasswordRequest request)
+    {
+        Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", roles: null, KvConditionKind.Exists,
+            async user => (user is { Secret.Length: > 0 } ? await HashAsync(request.Password, request.HashedPassword) : null, null));
+        return refused is null ? new HeaderResponse { Header = host.Header() } : throw EtcdErrors.Of(refused);
+    }
+
+    /// <summary>Shows a user's roles. Everybody may see their own.</summary>
+    public async Task<AuthRolesResponse> GetUserAsync(EtcdCall call, AuthNameRequest request)
+    {
+        AuthView rules = await ReadAsync(call, request.Name == call.Service.Caller.Name ? Right.Known : Right.Auth);
+        return new AuthRolesResponse { Header = host.Header(), Roles = [.. FindUser(rules, request.Name).Roles.Order(StringComparer.Ordinal)] };
+    }
+
+    /// <summary>Lists the users.</summary>
+    public async Task<AuthUsersResponse> ListUsersAsync(EtcdCall call, EmptyRequest request)
+    {
+        AuthView rules = await ReadAsync(call, Right.Auth);
+        return new AuthUsersResponse { Header = host.Header(), Users = [.. rules.Accounts.Where(account => !account.IsToken).Select(user => user.Name)] };
+    }
+
+    /// <summary>Deletes a user.</summary>
+    public Task<HeaderResponse> DeleteUserAsync(EtcdCall call, AuthNameRequest request) => ChangeAsync(call, rules =>
+        rules.IsEnabled && request.Name == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
+        : Change(rules) with { Removals = [FindUser(rules, request.Name)] });
+
+    /// <summary>Gives a user a role.</summary>
+    public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) => ChangeAsync(call, rules =>
+    {
+        AuthAccount user = FindUser(rules, request.User);
+        string role = request.Role == AuthRole.Root ? AuthRole.Root : FindRole(rules, request.Role).Name;
+        return Change(rules) with { Puts = [user with { Roles = [.. user.Roles.Where(name => name != role), role] }] };
+    });
+
+    /// <summary>Takes a role from a user.</summary>
+    public Task<HeaderResponse> RevokeRoleAsync(EtcdCall call, UserRevokeRoleRequest request) => ChangeAsync(call, rules =>
+    {
+        if (rules.IsEnabled && request is { Name: AuthRole.Root, Role: AuthRole.Root })
+        {
+            throw EtcdErrors.InvalidAuthManagement();
+        }
+
+        AuthAccount user = FindUser(rules, request.Name);
+        return user.Roles.Contains(request.Role)
+            ? Change(rules) with { Puts = [user with { Roles = [.. user.Roles.Where(name => name != request.Role)] }] }
+            : throw EtcdErrors.Precondition("role is not granted to the user");
+    });
+
+    /// <summary>Creates a role without rights.</summary>
+    public Task<HeaderResponse> AddRoleAsync(EtcdCall call, AuthNameRequest request)
+    {
+        string name = CheckName(request.Name, "role name is empty");
+        return ChangeAsync(call, rules => rules.FindRole(name) is null
+            ? Change(rules) with { Puts = [new AuthRole(name, [], AdminPermissions.None)] } : throw EtcdErrors.Precondition("role name already exists"));
+    }
+
+    /// <summary>Shows what a role may do. Everybody may see their own roles.</summary>
+    public async Task<AuthRoleGetResponse> GetRoleAsync(EtcdCall call, AuthRoleRequest request)
+    {
+        AuthView rules = await ReadAsync(call, Right.Known);
+        if (rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) != true
+            && Permissions.Check(call.Service with { Right = Right.Auth }, rules) is { } refused)
+        {
+            throw EtcdErrors.Of(refused);
+        }
+
+        return new AuthRoleGetResponse { Header = host.Header(), Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage).Order(ByKey)] };
+    }
+
+    /// <summary>Lists the roles.</summary>
+    public async Task<AuthRolesResponse> ListRolesAsync(EtcdCall call, EmptyRequest request)
+    {
+        AuthView rules = await ReadAsync(call, Right.Auth);
+        return new AuthRolesResponse { Header = host.Header(), Roles = [.. rules.Roles.Select(role => role.Name)] };
+    }
+
+    /// <summary>Deletes a role, and takes it from everybody.</summary>
+    public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
+        rules.IsEnabled && request.Role == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
+        : AuthService.RemoveRole(rules, FindRole(rules, request.Role)).Change!);
+
+    /// <summary>Gives a role a right, or changes it.</summary>
+    public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
+    {
+        Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");
+        KeyRange keys = !asked.Key.IsEmpty && EtcdMessages.ToRange(asked.Key, asked.RangeEnd) is { IsEmpty: false } range
+            ? range : throw EtcdErrors.InvalidAuthManagement();
+        KeyPermission granted = new(keys, asked.PermType switch
+        {
+            PermissionType.Read => KeyAccess.Read,
+            PermissionType.Write => KeyAccess.Write,
+            PermissionType.Readwrite => KeyAccess.Read | KeyAccess.Write,
+            _ => throw EtcdErrors.Invalid("unknown permission type"),
+        });
+        return ChangeAsync(call, rules =>
+        {
+            AuthRole role = FindRole(rules, request.Name);
+            IEnumerable<KeyPermission> others = role.Permissions.Where(permission => !permission.Keys.IsSameAs(keys));
+            role = role with { Permissions = [.. others, granted] };
+            return role.EncodedBytes <= AuthRecord.MaxBytes ? Change(rules) with { Puts = [role] }
+                : throw EtcdErrors.Invalid($"the permissions of a role may take {AuthRecord.MaxBytes} bytes; give the user a second role");
+        });
+    }
+
+    /// <summary>Takes a right from a role.</summary>
+    public Task<HeaderResponse> RevokePermissionAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
+    {
+        AuthRole role = FindRole(rules, request.Role);
+        KeyPermission[] rest = [.. role.Permissions.Where(permission => ToMessage(permission) is var granted
+            && !(granted.Key.Span.SequenceEqual(request.Key.Span) && granted.RangeEnd.Span.SequenceEqual(request.RangeEnd.Span)))];
+        return rest.Length < role.Permissions.Count
+            ? Change(rules) with { Puts = [role with { Permissions = rest }] } : throw EtcdErrors.Precondition("permission is not granted to the role");
+    });
+
+    private static AuthChange Change(AuthView rules) => new(rules.Revision, rules.IsEnabled);
+
+    private static string CheckName(string? name, string empty) => string.IsNullOrEmpty(name) ? throw EtcdErrors.Invalid(empty)
+        : AuthRecord.IsName(name) ? name : throw EtcdErrors.Invalid($"a name has at most {AuthRecord.MaxNameLength} characters");
+
+    private static AuthAccount FindUser(AuthView rules, string? name) =>
+        rules.FindUser(name ?? "") ?? throw EtcdErrors.Precondition("user name not found");
+
+    private static AuthRole FindRole(AuthView rules, string? name) =>
+        rules.FindRole(name ?? "") ?? throw EtcdErrors.Precondition("role name not found");
+
+    private static Permission ToMessage(KeyPermission permission)
+    {
+        (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) = permission.Keys;
+        return new Permission
+        {
+            PermType = (PermissionType)(permission.Access - 1),
+            Key = start.IsEmpty ? new byte[1] : start,
+            RangeEnd = permission.Keys.IsSameAs(KeyRange.Only(start)) ? default : end ?? new byte[1],
+        };
+    }
+
+    /// <param name="hashed">If it is given, it counts instead of the password.</param>
+    private async Task<string> HashAsync(string? password, string? hashed)
+    {
+        (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? Security.Passwords.ReadBcrypt(hashed)
+            : password is { Length: > 0 } ? await passwords.HashAsync(password) : (AuthAccount.LockedSecret, null);
+        return hash ?? throw EtcdErrors.Of(unusable!);
+    }
+
+    private async Task<AuthView> ReadAsync(EtcdCall call, Right right)
+    {
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(call.Service with { Right = right });
+        return rules ?? throw EtcdErrors.Of(refused!);
+    }
+
+    private async Task<HeaderResponse> ChangeAsync(EtcdCall call, Func<AuthView, AuthChange> decide) =>
+        await auth.ChangeAsync(call.Service, rules => new AuthDecision(decide(rules), null)) is { } refused
+            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = host.Header() };
+}

@@ -1,0 +1,96 @@
+using RaftStore.Etcd;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+using EtcdMember = RaftStore.Etcd.Member;
+using Member = RaftStore.Raft.Member;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>etcd's service <c>Cluster</c>. As in etcd, these answers have no revision.</summary>
+/// <param name="usesTls">Whether the nodes use TLS between them.</param>
+internal sealed class EtcdClusterService(NodeHost host, StoreService store, MemberService members, bool usesTls)
+{
+    /// <summary>Lists the members.</summary>
+    public async Task<MembersResponse> ListAsync(EtcdCall call, MemberListRequest request)
+    {
+        if (request.Linearizable && (await store.ReadAsync(call.Service, default)).Problem is { } refused)
+        {
+            throw EtcdErrors.Of(refused);
+        }
+
+        return ToResponse(host.Members!);
+    }
+
+    /// <summary>Adds a member, which need not run yet. It is known by its address until it starts and says its name.</summary>
+    public async Task<MemberAddResponse> AddAsync(EtcdCall call, MemberAddRequest request)
+    {
+        string peer = ToAddress(request.PeerUrls);
+        if (host.Members!.Members.Any(member => member.PeerAddress == peer))
+        {
+            throw EtcdErrors.Precondition("Peer URLs already exists");
+        }
+
+        // Tools for etcd rely on this to add one member at a time.
+        if (request.IsLearner && ToMessages(host.Members).Any(member => member.IsLearner))
+        {
+            throw EtcdErrors.Precondition("too many learner members in cluster");
+        }
+
+        NewMember added = new(peer, peer, Client: null, PromotesItself: !request.IsLearner, Instance: 0);
+        MemberOutcome outcome = await members.AddAsync(call.Service, added, NodeId.None, force: true);
+        Throw(outcome);
+        return new MemberAddResponse
+        {
+            Header = Header(),
+            Member = ToMessages(outcome.Members).Find(member => member.Id == outcome.Outcome.Member.Value),
+            Members = ToMessages(outcome.Members),
+        };
+    }
+
+    /// <summary>Removes a member.</summary>
+    public async Task<MembersResponse> RemoveAsync(EtcdCall call, MemberIdRequest request) =>
+        ToResponse(Throw(await members.RemoveAsync(call.Service, Find(request.Id), force: false)));
+
+    /// <summary>Changes a member's peer address.</summary>
+    public async Task<MembersResponse> UpdateAsync(EtcdCall call, MemberUpdateRequest request) =>
+        ToResponse(Throw(await members.MoveAsync(call.Service, Find(request.Id), ToAddress(request.PeerUrls), client: null, force: true)));
+
+    /// <summary>Gives a learner a vote.</summary>
+    public async Task<MembersResponse> PromoteAsync(EtcdCall call, MemberIdRequest request)
+    {
+        NodeId id = Find(request.Id);
+        MemberOutcome outcome = host.Members!.IsLearner(id)
+            ? await members.PromoteAsync(call.Service, id) : throw EtcdErrors.Precondition("can only promote a learner member");
+        return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
+            ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader") : ToResponse(Throw(outcome));
+    }
+
+    private static Configuration Throw(in MemberOutcome outcome) => outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
+
+    private static string ToAddress(List<string>? urls) =>
+        urls is [var url, ..] && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer) && peer is { Port: > 0, Host.Length: > 0 }
+            ? peer.Authority : throw EtcdErrors.Invalid("given member URLs are invalid");
+
+    private List<EtcdMember> ToMessages(Configuration configuration) => [.. configuration.Members.Select(member => ToMessage(configuration, member))];
+
+    private EtcdMember ToMessage(Configuration configuration, Member member) => new()
+    {
+        Id = member.Id.Value,
+        Name = MemberService.IsNameless(member) ? null : member.Name,
+        PeerUrls = [(usesTls ? "https://" : "http://") + member.PeerAddress],
+        ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
+        IsLearner = configuration.IsLearner(member.Id) && !member.PromotesItself,
+    };
+
+    private NodeId Find(ulong id)
+    {
+        NodeId member = new(unchecked((uint)id));
+        return member.Value == id && host.Members!.IsMember(member) ? member : throw EtcdErrors.MemberNotFound();
+    }
+
+    private ResponseHeader Header() => host.HeaderAt(0);
+
+    private MembersResponse ToResponse(Configuration configuration) => new() { Header = Header(), Members = ToMessages(configuration) };
+}

@@ -1,0 +1,120 @@
+using Grpc.Core;
+using RaftStore.Kv.Auth;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Errors with etcd's codes and messages. Clients compare the messages.</summary>
+internal static class EtcdErrors
+{
+    public static RpcException EmptyKey() => Invalid("key is not provided");
+
+    public static RpcException KeyNotFound() => Invalid("key not found");
+
+    public static RpcException Compacted() => Of(StatusCode.OutOfRange, "mvcc: required revision has been compacted");
+
+    public static RpcException ValueProvided() => Invalid("value is provided");
+
+    public static RpcException LeaseProvided() => Invalid("lease is provided");
+
+    public static RpcException TooManyOperations() => Invalid("too many operations in txn request");
+
+    public static RpcException DuplicateKey() => Invalid("duplicate key given in txn request");
+
+    public static RpcException TooManyRequests() => Of(StatusCode.ResourceExhausted, "too many requests");
+
+    /// <summary>The error for a response that got no permit.</summary>
+    public static RpcException OfMemory(Problem refused) => refused.Type == ProblemType.Overloaded ? TooManyRequests()
+        : Of(StatusCode.ResourceExhausted, "the response is too large for one message, or for this node's memory budget (--max-memory); read in pages");
+
+    public static RpcException ResponseDropped() => Precondition("the write was applied, but its response does not fit into the memory budget; read the keys");
+
+    public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
+
+    /// <summary>etcd's Go client gives a watch up after <see cref="NoLeader"/>, but resumes it on another member after this.</summary>
+    public static RpcException Stalled() => Of(StatusCode.Unavailable, "this member does not keep up with the cluster; use another one");
+
+    public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");
+
+    public static RpcException NotLeader() => Of(StatusCode.FailedPrecondition, "not leader");
+
+    public static RpcException BadTransferee() => Of(StatusCode.FailedPrecondition, "bad leader transferee");
+
+    public static RpcException MemberNotFound() => Of(StatusCode.NotFound, "member not found");
+
+    public static RpcException LeaseNotFound() => Of(StatusCode.NotFound, "requested lease not found");
+
+    public static RpcException LeaseTtlTooLarge() => Of(StatusCode.OutOfRange, "too large lease TTL");
+
+    public static RpcException Stopped() => Of(StatusCode.Unavailable, "server stopped");
+
+    public static RpcException AuthNotEnabled() => Precondition("authentication is not enabled");
+
+    public static RpcException InvalidAuthManagement() => Invalid("invalid auth management");
+
+    public static RpcException WrongPassword() => Invalid("authentication failed, invalid user ID or password");
+
+    public static RpcException Precondition(string message) => Of(StatusCode.FailedPrecondition, message);
+
+    public static RpcException Invalid(string message) => Of(StatusCode.InvalidArgument, message);
+
+    /// <summary>An error that etcd passes on without a code of its own, as it does for locks and elections.</summary>
+    public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
+
+    /// <summary>The error for somebody who may not read a key.</summary>
+    public static RpcException Of(AccessDeniedException denied) => Of(denied.IsKnown ? Permissions.Refuse(isKnown: true) : Permissions.LoginEnded());
+
+    /// <summary>The error for one of the service's.</summary>
+    public static RpcException Of(Problem problem)
+    {
+        ProblemType type = problem.Type;
+        (StatusCode code, string message) = type switch
+        {
+            _ when problem == Outcomes.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
+            _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
+                => (StatusCode.Unavailable, "request timed out"),
+            _ when type == ProblemType.Overloaded || type == ProblemType.RateLimited => (StatusCode.ResourceExhausted, "too many requests"),
+            _ when type == ProblemType.LeaseLimit => (StatusCode.ResourceExhausted, problem.Detail),
+            _ when type == ProblemType.QuotaReached || type == ProblemType.DiskFull => (StatusCode.ResourceExhausted, "mvcc: database space exceeded"),
+            _ when type == ProblemType.Compacted => (StatusCode.OutOfRange, "mvcc: required revision has been compacted"),
+            _ when type == ProblemType.FutureRevision => (StatusCode.OutOfRange, "mvcc: required revision is a future revision"),
+            _ when type == ProblemType.ValueTooLarge => (StatusCode.InvalidArgument, "request is too large"),
+            _ when type == ProblemType.InvalidKey || type == ProblemType.RangeTooLarge => (StatusCode.InvalidArgument, problem.Detail),
+            _ when type == ProblemType.KeyNotFound => (StatusCode.InvalidArgument, "key not found"),
+            _ when type == ProblemType.LeaseNotFound => (StatusCode.NotFound, "requested lease not found"),
+            _ when type == ProblemType.LeaseExists => (StatusCode.FailedPrecondition, "lease already exists"),
+            _ when type == ProblemType.UserNotFound => (StatusCode.FailedPrecondition, "user name not found"),
+            _ when type == ProblemType.MemberNotFound => (StatusCode.NotFound, "member not found"),
+            _ when type == ProblemType.NotFound => (StatusCode.Unimplemented, "unknown method"),
+            _ when type == ProblemType.HostNotAllowed => (StatusCode.PermissionDenied, problem.Detail),
+            _ when type == ProblemType.Unauthenticated && problem.IsTokenInvalid => (StatusCode.Unauthenticated, "invalid auth token"),
+            _ when type == ProblemType.Unauthenticated => (StatusCode.InvalidArgument, "user name is empty"),
+            _ when type == ProblemType.AuthConflict => (StatusCode.InvalidArgument, "invalid auth management"),
+            _ when type == ProblemType.Forbidden => (StatusCode.PermissionDenied, "permission denied"),
+            _ when type == ProblemType.Diverged => (StatusCode.DataLoss, "corrupt cluster"),
+            _ when type.Status == StatusCodes.Status503ServiceUnavailable => (StatusCode.Unavailable, problem.Detail),
+            _ when type.Status == StatusCodes.Status500InternalServerError => (StatusCode.Internal, problem.Detail),
+            _ => (StatusCode.FailedPrecondition, problem.Detail),
+        };
+        return Of(code, message);
+    }
+
+    /// <summary>The HTTP status for a gRPC code, as etcd's JSON gateway has it.</summary>
+    public static int HttpStatus(StatusCode code) => code switch
+    {
+        StatusCode.OK => StatusCodes.Status200OK,
+        StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => StatusCodes.Status400BadRequest,
+        StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
+        StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
+        StatusCode.NotFound => StatusCodes.Status404NotFound,
+        StatusCode.Cancelled => StatusCodes.Status408RequestTimeout,
+        StatusCode.AlreadyExists or StatusCode.Aborted => StatusCodes.Status409Conflict,
+        StatusCode.ResourceExhausted => StatusCodes.Status429TooManyRequests,
+        StatusCode.Unimplemented => StatusCodes.Status501NotImplemented,
+        StatusCode.Unavailable => StatusCodes.Status503ServiceUnavailable,
+        StatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
+        _ => StatusCodes.Status500InternalServerError,
+    };
+
+    private static RpcException Of(StatusCode code, string message) => new(new Status(code, "etcdserver: " + message));
+}

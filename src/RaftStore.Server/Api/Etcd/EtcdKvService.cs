@@ -1,0 +1,184 @@
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Node;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Reads and writes of keys: etcd's service <c>KV</c>.</summary>
+internal sealed class EtcdKvService(NodeHost host, StoreService store)
+{
+    /// <summary>Reads a range.</summary>
+    public async Task<RangeResponse> RangeAsync(EtcdCall call, RangeRequest request)
+    {
+        RangeQuery query = EtcdMessages.ToQuery(request);
+        bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
+        ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request), isShort ? ResumeOn.Pump : ResumeOn.ThreadPool);
+        KvReader reader = read.Reader ?? throw RefusalOf(call, query, read.Problem!);
+        RangeResponse? response = null;
+        try
+        {
+            ResponseHeader header = host.HeaderAt(reader.View.Revision);
+            if (isShort)
+            {
+                bool exists = reader.TryGet(request.Key.Span, header.Revision, CallMemory.FreeBytes, out KvItem item, out int valueBytes);
+                if (valueBytes == item.Value.Length)
+                {
+                    return new RangeResponse { Header = header, Kvs = exists ? [item.ToMessage()] : null, Count = exists ? 1 : 0 };
+                }
+
+                // Copying and sending takes too long for the pump's thread.
+                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            }
+
+            return response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
+        }
+        finally
+        {
+            Release(call, reader, response);
+        }
+    }
+
+    /// <summary>Reads a range in many messages, all at one revision, as etcd 3.7 does.</summary>
+    public async Task RangeStreamAsync(EtcdCall call, RangeRequest request, IServerStreamWriter<RangeStreamResponse> responses)
+    {
+        RangeQuery query = EtcdMessages.ToQuery(request);
+        if (!(query with { Revision = 0 }).IsSimple)
+        {
+            string what = query is { Order: ItemOrder.Key, IsDescending: false } ? "revision filters" : "custom sort orders";
+            throw new RpcException(new Status(StatusCode.Unimplemented, $"RangeStream does not support {what}"));
+        }
+
+        using ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request));
+        RangeCursor cursor = (read.Reader ?? throw RefusalOf(call, query, read.Problem!)).Read(query);
+        if (await store.Responses.HoldAsync(call.Http!, 2 * CallMemory.BytesForChunks(cursor.Measure().LongestBytes)) is { } refused)
+        {
+            throw EtcdErrors.OfMemory(refused);
+        }
+
+        (List<KeyValue> chunk, long bytes) = ([], 0);
+        foreach (KvItem item in cursor.Items())
+        {
+            if (bytes >= ResponseMemory.ChunkBytes)
+            {
+                await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
+                (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isKnown: true), 0);
+            }
+
+            chunk.Add(item.ToMessage());
+            bytes += item.Key.Length + item.Value.Length + KvLimits.VersionOverheadBytes;
+        }
+
+        RangeResponse last = new() { Header = host.HeaderAt(read.View!.Revision), Kvs = chunk, More = cursor.More, Count = cursor.Count() };
+        await responses.WriteAsync(new RangeStreamResponse { RangeResponse = last }, call.Cancelled);
+    }
+
+    /// <summary>Writes a key.</summary>
+    public async Task<PutResponse> PutAsync(EtcdCall call, PutRequest request)
+    {
+        PutLease lease = CheckPut(request);
+        ChangeOutcome outcome = await store.WriteAsync(call.Service, ToCommand(request, lease), request.PrevKv ? ResumeOn.ThreadPool : ResumeOn.Pump);
+        return outcome.Problem is { } refused
+            ? throw EtcdErrors.Of(refused)
+            : new PutResponse { Header = host.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };
+    }
+
+    /// <summary>Deletes a range.</summary>
+    public async Task<DeleteRangeResponse> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
+    {
+        KeyRange range = EtcdMessages.ToRange(request.Key, request.RangeEnd);
+        ChangeOutcome outcome = request.RangeEnd.IsEmpty
+            ? await store.WriteAsync(call.Service, new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv))
+            : request.PrevKv ? await store.DeleteWithPreviousAsync(call.Service, range) : await store.WriteAsync(call.Service, new DeleteRangeCommand(range));
+        return await RespondAsync(call, outcome, hasWritten: true, async () =>
+            await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with { Header = host.HeaderAt(outcome.Result.Revision) });
+    }
+
+    /// <summary>Drops the history before a revision.</summary>
+    public async Task<CompactionResponse> CompactAsync(EtcdCall call, CompactionRequest request)
+    {
+        long revision = request.Revision >= 0 ? request.Revision : throw EtcdErrors.Compacted();
+        ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(revision));
+        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new CompactionResponse { Header = host.HeaderAt(outcome.Result.Revision) };
+    }
+
+    /// <summary>The command for a put that has passed <see cref="CheckPut"/>.</summary>
+    public static PutCommand ToCommand(PutRequest request, PutLease lease) =>
+        new(request.Key.Span, request.Value.Span, wantsPrevious: request.PrevKv, lease: lease) { KeepsValue = request.IgnoreValue };
+
+    /// <summary>Checks a put.</summary>
+    /// <returns>The key's lease.</returns>
+    public static PutLease CheckPut(PutRequest request)
+    {
+        if (request.Key.IsEmpty)
+        {
+            throw EtcdErrors.EmptyKey();
+        }
+
+        if (request.IgnoreValue && !request.Value.IsEmpty)
+        {
+            throw EtcdErrors.ValueProvided();
+        }
+
+        if (request.IgnoreLease && request.Lease != 0)
+        {
+            throw EtcdErrors.LeaseProvided();
+        }
+
+        return request.IgnoreLease ? PutLease.Kept : request.Lease == 0 ? PutLease.None : PutLease.Of(request.Lease);
+    }
+
+    /// <summary>The response to a query, without its header.</summary>
+    public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, StoreService store)
+    {
+        (List<KeyValue> items, bool more) = await DeferredItems.ReadAsync(call, cursor, store.Responses);
+        return new RangeResponse { Kvs = items, More = more, Count = cursor.Count() };
+    }
+
+    /// <summary>Makes the response to a command, and takes over its reader.</summary>
+    /// <param name="hasWritten">True if a failure must not look as if nothing had happened.</param>
+    public static async ValueTask<T> RespondAsync<T>(EtcdCall call, ChangeOutcome outcome, bool hasWritten, Func<ValueTask<T>> make)
+        where T : class
+    {
+        T? response = outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : null;
+        try
+        {
+            return response = await make();
+        }
+        catch (Exception lost) when (hasWritten && lost is RevisionCompactedException or RpcException)
+        {
+            throw EtcdErrors.ResponseDropped();
+        }
+        finally
+        {
+            Release(call, outcome.Reader, response);
+        }
+    }
+
+    /// <summary>Whoever may not read a range learns nothing about its history.</summary>
+    private RpcException RefusalOf(EtcdCall call, RangeQuery query, Problem problem) => EtcdErrors.Of(
+        problem.Type.Status is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
+        && !store.MayStillRead(call.Service, query.Range) ? Permissions.Refuse(true) : problem);
+
+    private static ReadConstraints TermsOf(RangeRequest request)
+        => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
+
+    /// <summary>Ends a read scope now, or with the request if the response still has items in the store.</summary>
+    private static void Release(EtcdCall call, KvReader? reader, object? response)
+    {
+        if (reader is not null && DeferredItems.In(response).Any())
+        {
+            call.Http!.Response.RegisterForDispose(reader);
+        }
+        else
+        {
+            reader?.Dispose();
+        }
+    }
+}

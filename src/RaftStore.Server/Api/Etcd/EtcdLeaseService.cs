@@ -1,0 +1,146 @@
+using System.Threading.Channels;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Server.Service;
+using RaftStore.Server.Settings;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>etcd's service <c>Lease</c>. Times are in seconds.</summary>
+internal sealed class EtcdLeaseService(NodeHost host, StoreService store, ServerSettings settings)
+{
+    private const long MaxTtl = KvLease.MaxTtlMs / 1000;
+
+    /// <summary>How many renewals of one stream may be under way.</summary>
+    private const int MaxRenewals = 1000;
+
+    /// <summary>The shortest time to live: one and a half election timeouts, so that an election does not end a lease.</summary>
+    private long MinTtl => ((settings.LowerElectionTimeoutMs * 3 / 2) + 999) / 1000;
+
+    /// <summary>Grants a lease.</summary>
+    public async Task<LeaseGrantResponse> GrantAsync(EtcdCall call, LeaseGrantRequest request)
+    {
+        if (request.Ttl > MaxTtl)
+        {
+            throw EtcdErrors.LeaseTtlTooLarge();
+        }
+
+        long ttl = Math.Max(request.Ttl, MinTtl);
+        ChangeOutcome outcome = await store.WriteAsync(call.Service, new GrantLeaseCommand(request.Id, ttl * 1000));
+        return outcome.Problem is { } refused
+            ? throw EtcdErrors.Of(refused)
+            : new LeaseGrantResponse { Header = host.HeaderAt(outcome.Result.Revision), Id = outcome.Result.Lease!.Value.Id, Ttl = ttl };
+    }
+
+    /// <summary>Ends a lease and deletes its keys.</summary>
+    public async Task<LeaseRevokeResponse> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
+    {
+        ChangeOutcome outcome = await store.WriteAsync(call.Service, new RevokeLeaseCommand(request.Id));
+        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new LeaseRevokeResponse { Header = host.HeaderAt(outcome.Result.Revision) };
+    }
+
+    /// <summary>Renews leases until the client ends the stream. It answers in the order of the requests.</summary>
+    public async Task KeepAliveAsync(EtcdCall call, IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> answers)
+    {
+        Channel<Task<LeaseKeepAliveResponse>> renewals = Channel.CreateBounded<Task<LeaseKeepAliveResponse>>(MaxRenewals);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+        Task answering = AnswerAsync();
+        try
+        {
+            while (await requests.MoveNext(ended.Token))
+            {
+                await renewals.Writer.WriteAsync(RenewAsync(call, requests.Current.Id), ended.Token);
+            }
+        }
+        catch (OperationCanceledException) when (!call.Cancelled.IsCancellationRequested)
+        {
+            // A renewal was refused. The client hears why below.
+        }
+        finally
+        {
+            renewals.Writer.Complete();
+        }
+
+        await answering;
+
+        async Task AnswerAsync()
+        {
+            try
+            {
+                await foreach (Task<LeaseKeepAliveResponse> renewal in renewals.Reader.ReadAllAsync(call.Cancelled))
+                {
+                    await answers.WriteAsync(await renewal, call.Cancelled);
+                }
+            }
+            finally
+            {
+                await ended.CancelAsync();
+            }
+        }
+    }
+
+    /// <summary>Tells how long a lease lives on.</summary>
+    public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(EtcdCall call, LeaseTimeToLiveRequest request)
+    {
+        KvView view = await ReadAsync(call);
+        LeasesView leases = view.Table<LeasesView>();
+        if (leases.Find(request.Id) is not { } lease)
+        {
+            return new LeaseTimeToLiveResponse { Header = host.HeaderAt(view.Revision), Id = request.Id, Ttl = -1 };
+        }
+
+        if (request.Keys)
+        {
+            lease.DemandKeys(view);
+        }
+
+        return new LeaseTimeToLiveResponse
+        {
+            Header = host.HeaderAt(view.Revision),
+            Id = lease.Id,
+            Ttl = Math.Max(0, leases.EndOf(lease) - view.ClusterTimeMs) / 1000,
+            GrantedTtl = lease.TtlMs / 1000,
+            Keys = request.Keys ? [.. lease.Keys] : null,
+        };
+    }
+
+    /// <summary>Lists all leases.</summary>
+    public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
+    {
+        KvView view = await ReadAsync(call);
+        AccountPermissions rights = view.Table<AuthView>().RightsOf(call.Service.Caller.Account);
+        if (!rights.IsEverything && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => rights.MayRead(key))))
+        {
+            throw EtcdErrors.Of(Permissions.Refuse(true));
+        }
+
+        return new LeaseLeasesResponse
+        {
+            Header = host.HeaderAt(view.Revision),
+            Leases = [.. view.Table<LeasesView>().All.Select(lease => new LeaseStatus { Id = lease.Id })],
+        };
+    }
+
+    private async Task<LeaseKeepAliveResponse> RenewAsync(EtcdCall call, long id)
+    {
+        // The header is from before the renewal: so clients can tell that the lease was there at that revision.
+        ResponseHeader header = host.Header();
+        ChangeOutcome outcome = await store.RenewLeaseAsync(call.Service, id);
+
+        // An error would end the stream, and with it the renewals of the client's other leases.
+        return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
+            ? throw EtcdErrors.Of(refused)
+            : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 };
+    }
+
+    private async Task<KvView> ReadAsync(EtcdCall call)
+    {
+        ReadOutcome read = await store.ReadAsync(call.Service, default);
+        return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!;
+    }
+}

@@ -1,0 +1,163 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Tables;
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Raft.Roles;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Health;
+using RaftStore.Server.Service;
+using RaftStore.Server.Settings;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>etcd's service <c>Maintenance</c>. Its answers are about the node that was asked.</summary>
+internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, MemberService members, ServerSettings settings)
+{
+    /// <summary>The version that clients are told, without its patch number, as etcd names a cluster's version.</summary>
+    public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
+
+    private ulong Self => host.Id.Value;
+
+    /// <summary>Refuses: there is no older etcd to go back to.</summary>
+    public static Task<HeaderResponse> DowngradeAsync(EtcdCall call, DowngradeRequest request) => throw (
+        request.Action == DowngradeAction.Cancel ? EtcdErrors.Precondition("no inflight downgrade job")
+        : EtcdErrors.Invalid(Version.TryParse(request.Version, out _) ? "invalid downgrade target version" : "wrong downgrade target version format"));
+
+    /// <summary>Answers <c>GET /version</c>.</summary>
+    public ValueTask<Problem?> VersionAsync(HttpContext context, ApiRequest request)
+    {
+        WholeBody.WriteJson(context.Response, json =>
+        {
+            json.WriteString("etcdserver"u8, settings.EtcdVersion.ToString());
+            json.WriteString("etcdcluster"u8, ClusterVersion);
+            json.WriteString("storage"u8, ClusterVersion);
+        });
+        return default;
+    }
+
+    /// <summary>Tells the node's state.</summary>
+    public Task<StatusResponse> StatusAsync(EtcdCall call, EmptyRequest request)
+    {
+        NodeStatus status = host.Replica!.Status;
+        long size = PublicSize();
+        return Task.FromResult(new StatusResponse
+        {
+            Header = host.Header(),
+            Version = settings.EtcdVersion.ToString(),
+            DbSize = size,
+            DbSizeInUse = size,
+            Leader = status.Leader.Value,
+            RaftIndex = (ulong)status.CommitIndex,
+            RaftTerm = (ulong)status.Term,
+            RaftAppliedIndex = (ulong)status.AppliedIndex,
+            IsLearner = status.Configuration.IsLearner(host.Id),
+            Errors =
+            [
+                .. status.Leader.IsNone ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
+                .. Alarms.Of(host.Replica).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
+            ],
+            StorageVersion = ClusterVersion,
+            DbSizeQuota = host.Replica.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes).LimitBytes : 0,
+            DowngradeInfo = new DowngradeInfo(),
+        });
+    }
+
+    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They end by themselves when the cause is gone, unless an operator
+    /// or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the answer to a change names the alarm that it began or ended.</summary>
+    public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
+    {
+        bool isSet = request.Action == AlarmAction.Activate;
+        if (request.Action == AlarmAction.Get)
+        {
+            return ToResponse(Alarms.Of(host.Replica!).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
+        }
+
+        if (request.Alarm != AlarmType.Nospace || isSet == await IsReadOnlyAsync(call))
+        {
+            return ToResponse(isSet && request.Alarm == AlarmType.Nospace ? [request.Alarm] : []);
+        }
+
+        KvSettingChange change = new(KvSetting.Find("readOnly")!, isSet ? 1 : 0);
+        return (await store.ChangeSettingsAsync(call.Service with { Right = Right.Settings }, [change])).Problem is { } refused
+            ? throw EtcdErrors.Of(refused) : ToResponse([request.Alarm]);
+
+        AlarmResponse ToResponse(IEnumerable<AlarmType> alarms)
+            => new() { Header = host.Header(), Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })] };
+    }
+
+    /// <summary>Has nothing to do: the store needs no defragmentation.</summary>
+    public Task<HeaderResponse> DefragmentAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new HeaderResponse { Header = host.Header() });
+
+    /// <summary>A hash of this node's data as it is now.</summary>
+    public async Task<HashResponse> HashAsync(EtcdCall call, EmptyRequest request)
+        => await HashKvAsync(call, new HashKvRequest()) with { CompactRevision = 0, HashRevision = 0 };
+
+    /// <summary>A hash of the keys at a revision. It is the same on all members.</summary>
+    public async Task<HashResponse> HashKvAsync(EtcdCall call, HashKvRequest request)
+    {
+        long? revision = request.Revision <= 0 ? null : request.Revision;
+        using ReadOutcome read = await store.ReadAsync(call.Service, new ReadConstraints(IsStale: true, Revision: revision) { ReadsKeys = true });
+        if (read.Problem is { } refused)
+        {
+            throw EtcdErrors.Of(refused);
+        }
+
+        KvView view = read.View!;
+        XxHash32 hash = new();
+        byte[] numbers = new byte[2 * sizeof(long)];
+        read.Reader!.Read(new RangeQuery(KeyRange.From(default)) { Revision = revision ?? 0 }).Visit((in KvItemSpan item) =>
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(numbers, item.ModRevision);
+            BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(sizeof(long)), item.Version);
+            hash.Append(numbers);
+            hash.Append(item.KeyAndValue);
+            return true;
+        });
+        return new HashResponse
+        {
+            Header = host.HeaderAt(view.Revision),
+            Hash = hash.GetCurrentHashAsUInt32(),
+            CompactRevision = view.IsCompacted ? view.CompactedRevision : -1,
+            HashRevision = revision ?? view.Revision,
+        };
+    }
+
+    /// <summary>Hands leadership to another member. Only the leader takes this request.</summary>
+    public async Task<HeaderResponse> MoveLeaderAsync(EtcdCall call, MoveLeaderRequest request)
+    {
+        NodeStatus status = host.Replica!.Status;
+        if (status.Leader != host.Id)
+        {
+            throw EtcdErrors.NotLeader();
+        }
+
+        NodeId target = new(unchecked((uint)request.TargetId));
+        if (target.Value != request.TargetId || !status.Configuration.IsMember(target) || status.Configuration.IsLearner(target))
+        {
+            throw EtcdErrors.BadTransferee();
+        }
+
+        return (await members.TransferAsync(call.Service, target)).Problem is { } refused
+            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = host.Header() };
+    }
+
+    /// <summary>Answers <c>grpc.health.v1.Health</c>.</summary>
+    public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) => Task.FromResult(new HealthCheckResponse
+    {
+        Status = host.Replica?.Status.Leader.IsNone == false ? ServingStatus.Serving : ServingStatus.NotServing,
+    });
+
+    private async Task<bool> IsReadOnlyAsync(EtcdCall call)
+    {
+        ReadOutcome read = await store.ReadAsync(call.Service, default);
+        return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
+    }
+
+    /// <summary>Anybody may ask for the size. So if rights are checked, it is rounded up to whole mebibytes, and tells nothing about single values.</summary>
+    private long PublicSize() => host.Replica!.View is not { } view ? 0
+        : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
+}

@@ -1,0 +1,61 @@
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Turns the store's data into etcd's messages, and back.</summary>
+internal static class EtcdMessages
+{
+    /// <summary>The header of an answer that refers to a revision.</summary>
+    public static ResponseHeader HeaderAt(this NodeHost host, long revision) => new()
+    {
+        ClusterId = host.Cluster.Value,
+        MemberId = host.Id.Value,
+        Revision = revision,
+        RaftTerm = (ulong)host.Replica!.Status.Term,
+    };
+
+    /// <summary>The header of an answer that refers to this node's latest revision.</summary>
+    public static ResponseHeader Header(this NodeHost host) => host.HeaderAt(host.Replica!.View?.Revision ?? 0);
+
+    /// <summary>The message for an item.</summary>
+    public static KeyValue ToMessage(this in KvItem item) => new()
+    {
+        Key = item.Key,
+        CreateRevision = item.CreateRevision,
+        ModRevision = item.ModRevision,
+        Version = item.Version,
+        Value = item.Value,
+        Lease = item.Lease,
+    };
+
+    /// <summary>The message for an item that may not be there.</summary>
+    public static KeyValue? ToMessage(this KvItem? item) => item?.ToMessage();
+
+    /// <summary>The keys that a key and a range end stand for.</summary>
+    /// <param name="end">Empty for one key; a zero byte for every key from <paramref name="key"/> on.</param>
+    public static KeyRange ToRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
+    {
+        if (key.IsEmpty)
+        {
+            throw EtcdErrors.EmptyKey();
+        }
+
+        return end.IsEmpty ? KeyRange.Only(key) : end.Span is [0] ? KeyRange.From(key) : KeyRange.Between(key, end);
+    }
+
+    /// <summary>What a request asks for.</summary>
+    public static RangeQuery ToQuery(RangeRequest request) => new(ToRange(request.Key, request.RangeEnd))
+    {
+        Revision = Math.Max(0, request.Revision),
+        Limit = (int)Math.Clamp(request.Limit, 0, int.MaxValue),
+        KeysOnly = request.KeysOnly,
+        CountOnly = request.CountOnly,
+        Order = Enum.IsDefined(request.SortTarget) && Enum.IsDefined(request.SortOrder)
+            ? (ItemOrder)request.SortTarget : throw EtcdErrors.Invalid("invalid sort option"),
+        IsDescending = request.SortOrder == SortOrder.Descend,
+        Created = new RevisionLimits(request.MinCreateRevision, request.MaxCreateRevision),
+        Modified = new RevisionLimits(request.MinModRevision, request.MaxModRevision),
+    };
+}

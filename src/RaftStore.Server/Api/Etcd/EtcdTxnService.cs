@@ -1,0 +1,134 @@
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Transactions;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
+internal sealed class EtcdTxnService(NodeHost host, StoreService store)
+{
+    /// <summary>How much longer a comparison or an operation may be in a command than in the request, in bytes.</summary>
+    private const int PartOverheadBytes = 64;
+
+    /// <summary>Carries out a transaction.</summary>
+    public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
+    {
+        int parts = TxnRules.Check(request);
+        KvTransaction transaction = ToTransaction(request);
+        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes: parts * PartOverheadBytes);
+        return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,
+            async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = host.HeaderAt(outcome.Result.Revision) });
+    }
+
+    /// <summary>The response to a delete, without its header.</summary>
+    public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(EtcdCall call, KvResult result, KvReader? reader, StoreService store) => new()
+    {
+        Deleted = result.Deleted,
+        PrevKvs = result.Deferred is { } query ? (await DeferredItems.ReadAsync(call, reader!.Read(query), store.Responses)).Items : ItemsOf(result),
+    };
+
+    private static List<KeyValue> ItemsOf(in KvResult result)
+        => result.Previous is { } one ? [one.ToMessage()] : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())];
+
+    /// <summary>True if it has operations, and all are reads that may be stale. etcd also lets bare comparisons be stale, but nobody asked for that.</summary>
+    private static bool IsSerializable(TxnRequest request)
+    {
+        return (request.Success is [_, ..] || request.Failure is [_, ..]) && AreStaleReads(request.Success) && AreStaleReads(request.Failure);
+
+        static bool AreStaleReads(List<RequestOp>? branch) => branch?.TrueForAll(operation => operation.RequestRange is { Serializable: true }) != false;
+    }
+
+    private static KvTransaction ToTransaction(TxnRequest request)
+        => new(request.Compare?.ConvertAll(ToCompare) ?? [], ToOperations(request.Success ?? []), ToOperations(request.Failure ?? []));
+
+    private static KvCompare ToCompare(Compare compare)
+    {
+        KeyRange range = EtcdMessages.ToRange(compare.Key, compare.RangeEnd);
+        (KvCompareTarget target, long number) = compare.Target switch
+        {
+            CompareTarget.Version => (KvCompareTarget.Version, compare.Version),
+            CompareTarget.Create => (KvCompareTarget.CreateRevision, compare.CreateRevision),
+            CompareTarget.Mod => (KvCompareTarget.ModRevision, compare.ModRevision),
+            CompareTarget.Lease => (KvCompareTarget.Lease, compare.Lease),
+            _ => (KvCompareTarget.Value, 0),
+        };
+        KvCompareOperator how = compare.Result switch
+        {
+            CompareResult.Equal => KvCompareOperator.Equal,
+            CompareResult.Greater => KvCompareOperator.Greater,
+            CompareResult.Less => KvCompareOperator.Less,
+            _ => KvCompareOperator.NotEqual,
+        };
+        return new KvCompare(
+            compare.Key, compare.RangeEnd.IsEmpty ? null : range, target, how, number, target == KvCompareTarget.Value ? compare.Value : default);
+    }
+
+    private static KvOperations ToOperations(List<RequestOp> requests)
+    {
+        KvOperations operations = new();
+        foreach (RequestOp request in requests)
+        {
+            if (request.RequestRange is { } read)
+            {
+                operations.Read(EtcdMessages.ToQuery(read));
+            }
+            else if (request.RequestPut is { } put)
+            {
+                operations.Put(EtcdKvService.ToCommand(put, EtcdKvService.CheckPut(put)));
+            }
+            else if (request.RequestDeleteRange is { } delete)
+            {
+                KeyRange range = EtcdMessages.ToRange(delete.Key, delete.RangeEnd);
+                if (delete.RangeEnd.IsEmpty)
+                {
+                    operations.Delete(new DeleteCommand(delete.Key.Span, wantsPrevious: delete.PrevKv));
+                }
+                else
+                {
+                    operations.Delete(new DeleteRangeCommand(range, delete.PrevKv));
+                }
+            }
+            else
+            {
+                operations.Transact(ToTransaction(request.RequestTxn!));
+            }
+        }
+
+        return operations;
+    }
+
+    private async ValueTask<TxnResponse> ToResponseAsync(EtcdCall call, TxnRequest request, KvResult result, KvReader? reader)
+    {
+        bool succeeded = result.Status == KvStatus.Done;
+        List<RequestOp> requests = (succeeded ? request.Success : request.Failure) ?? [];
+        ResponseHeader header = new();
+        List<ResponseOp> responses = new(requests.Count);
+        for (int i = 0; i < requests.Count; i++)
+        {
+            // Operations before the first change show the old revision.
+            KvResult part = result.Parts[i];
+            header = header.Revision == part.Revision ? header : new ResponseHeader { Revision = part.Revision };
+            responses.Add(requests[i] switch
+            {
+                { RequestRange: not null } when part.Deferred is { } query
+                    => new ResponseOp { ResponseRange = await EtcdKvService.ReadAsync(call, reader!.Read(query), store) with { Header = header } },
+                { RequestRange: not null }
+                    => new ResponseOp { ResponseRange = new() { Header = header, Kvs = ItemsOf(part), Count = part.Deleted, More = part.Version != 0 } },
+
+                // Plain puts share a response, which the serializer then measures only once.
+                { RequestPut: not null } when part.Previous is null && responses is [.., { ResponsePut: { PrevKv: null } put } same] && put.Header == header
+                    => same,
+                { RequestPut: not null } => new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() } },
+                { RequestTxn: { } nested }
+                    => new ResponseOp { ResponseTxn = await ToResponseAsync(call, nested, part, reader) with { Header = new ResponseHeader() } },
+                _ => new ResponseOp { ResponseDeleteRange = await ToDeleteResponseAsync(call, part, reader, store) with { Header = header } },
+            });
+        }
+
+        return new TxnResponse { Succeeded = succeeded, Responses = responses };
+    }
+}

@@ -1,0 +1,133 @@
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Node;
+using RaftStore.Server.Watches;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>One of the watches that share a <see cref="WatchSession"/>.</summary>
+internal sealed class EtcdWatcher : IDisposable
+{
+    /// <summary>An answer with more bytes of keys and values is split if the client allows that.</summary>
+    private const long MaxFragmentBytes = 1 << 20;
+
+    /// <summary>If more revisions than this are waiting, the client is behind, and gets several in one answer.</summary>
+    private const int MaxSeparate = 32;
+
+    /// <summary>The most revisions in one answer, as in etcd.</summary>
+    private const int MaxRevisions = 1000;
+
+    /// <summary>About what an event takes in a message besides its keys and values, in bytes.</summary>
+    private const int EventOverheadBytes = 32;
+
+    private readonly CancellationTokenSource _end;
+
+    private readonly long _begun;
+
+    /// <summary>Takes over a stream.</summary>
+    /// <param name="id">Its id within the client's stream.</param>
+    /// <param name="request">What the client asked for.</param>
+    /// <param name="stream">Its changes.</param>
+    /// <param name="begun">The store's revision at the beginning.</param>
+    /// <param name="sessionEnd">Cancelled when the client's stream ends.</param>
+    public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long begun, CancellationToken sessionEnd)
+    {
+        _begun = begun;
+        Id = id;
+        Request = request;
+        Stream = stream;
+        _end = CancellationTokenSource.CreateLinkedTokenSource(sessionEnd);
+        Ended = _end.Token;
+    }
+
+    /// <summary>Its id within the stream.</summary>
+    public long Id { get; }
+
+    /// <summary>What the client asked for.</summary>
+    public WatchCreateRequest Request { get; }
+
+    /// <summary>Its changes.</summary>
+    public WatchStream Stream { get; }
+
+    /// <summary>Cancelled when it is over.</summary>
+    public CancellationToken Ended { get; }
+
+    /// <summary>What to watch; null for a range without any key.</summary>
+    public static WatchQuery? ToQuery(WatchCreateRequest request)
+    {
+        KeyRange range = EtcdMessages.ToRange(request.Key.IsEmpty ? new byte[1] : request.Key, request.RangeEnd);
+        return range.IsEmpty ? null : new WatchQuery(range)
+        {
+            HasPuts = request.Filters?.Contains(FilterType.Noput) != true,
+            HasDeletes = request.Filters?.Contains(FilterType.Nodelete) != true,
+            WantsPrevious = request.PrevKv,
+        };
+    }
+
+    /// <summary>The answers for some changes. As with etcd, what the client had missed at the beginning comes in answers of <see cref="MaxRevisions"/>,
+    /// and later each revision has its own. A revision is never divided, unless the client allows parts.</summary>
+    /// <returns>Each with the revision for its header, and the memory that it takes.</returns>
+    /// <param name="isEncoded">True for gRPC, which sends the same bytes to every watch. False for JSON.</param>
+    public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToAnswers(IReadOnlyList<WatchMessage> messages, bool isEncoded)
+    {
+        List<WatchedChange> events = [];
+        (long bytes, int revisions) = (0, 0);
+        foreach (WatchMessage message in messages)
+        {
+            // Many clients refuse a message above 4 MiB, and must not get one only because they were slow.
+            bool isSeparate = message.Revision > _begun && (messages.Count <= MaxSeparate || bytes + message.Bytes > MaxFragmentBytes);
+            if (events.Count > 0 && (isSeparate || revisions == MaxRevisions))
+            {
+                yield return ToResponse(events, isEncoded, isFragment: false);
+                (events, bytes, revisions) = ([], 0, 0);
+            }
+
+            revisions++;
+            foreach (WatchedChange change in message.Changes)
+            {
+                long size = change.Bytes + EventOverheadBytes;
+                if (Request.Fragment && events.Count > 0 && bytes + size > MaxFragmentBytes)
+                {
+                    yield return ToResponse(events, isEncoded, isFragment: true);
+                    (events, bytes) = ([], 0);
+                }
+
+                events.Add(change);
+                bytes += size;
+            }
+        }
+
+        yield return ToResponse(events, isEncoded, isFragment: false);
+    }
+
+    /// <summary>Ends it. May be called more than once.</summary>
+    public void End() => _end.Cancel();
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        Stream.Dispose();
+        _end.Dispose();
+    }
+
+    /// <summary>Encodes a change for the first watch that sends it.</summary>
+    private static byte[] Encode(WatchedChange change) => change.Encoded
+        ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, new((int)change.Bytes + (4 * EventOverheadBytes)));
+
+    private (WatchResponse, long, long) ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment)
+    {
+        WatchResponse response = isEncoded
+            ? new() { WatchId = Id, Fragment = isFragment, EncodedEvents = changes.ConvertAll(Encode) }
+            : new() { WatchId = Id, Fragment = isFragment, Events = changes.ConvertAll(ToEvent) };
+        return (response, Math.Max(_begun, changes[^1].Item.ModRevision), changes.Sum(change => change.Bytes + EventOverheadBytes) * (isEncoded ? 1 : 2));
+    }
+
+    private static Event ToEvent(WatchedChange change) => change.Item.Version == 0
+        ? new Event
+        {
+            Type = EventType.Delete,
+            Kv = new KeyValue { Key = change.Item.Key, ModRevision = change.Item.ModRevision },
+            PrevKv = change.Previous.ToMessage(),
+        }
+        : new Event { Kv = change.Item.ToMessage(), PrevKv = change.Previous.ToMessage() };
+}

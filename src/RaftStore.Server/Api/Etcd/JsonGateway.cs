@@ -1,0 +1,190 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Text;
+using System.Text.Json;
+using DotNext.Buffers;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kv.Auth;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>The same methods as JSON over HTTP/1.1, as etcd's gateway has them. Bodies may have any media type.</summary>
+internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGuard guard)
+{
+    /// <summary>The longest request. In base64, it is a third longer than what it holds.</summary>
+    public BodyLimit BodyLimit { get; } = bytes => store.CheckTransactionAsync(bytes / 4 * 3);
+
+    /// <summary>Answers a request that has one answer.</summary>
+    public async ValueTask<Problem?> AnswerAsync<TRequest, TResponse>(
+        HttpContext context, ApiRequest request, Func<EtcdCall, TRequest, Task<TResponse>> answer)
+        where TRequest : class, new()
+    {
+        (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, maxCount: 1);
+        if (requests is null)
+        {
+            return unread;
+        }
+
+        try
+        {
+            guard.Check(context, requests[0]);
+            TResponse message = await answer(new EtcdCall(request.Call, context.RequestAborted) { Http = context }, requests[0]);
+            if (await guard.Memory.HoldAsync(context, message, isJson: true))
+            {
+                context.Response.ContentType = MediaTypes.Json;
+                await WriteLongAsync(context.Response.BodyWriter, message);
+
+                // The permit must last until the client has it.
+                await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
+                return null;
+            }
+
+            WholeBody.Write(context.Response, MediaTypes.Json, Encode(message).Span);
+        }
+        catch (AccessDeniedException denied)
+        {
+            EtcdRefusal.WriteJson(context.Response, EtcdErrors.Of(denied).Status);
+        }
+        catch (RpcException refused)
+        {
+            EtcdRefusal.WriteJson(context.Response, refused.Status);
+        }
+
+        return null;
+    }
+
+    /// <summary>Answers a request with a line of JSON for each message.</summary>
+    public async ValueTask<Problem?> StreamAsync<TRequest, TResponse>(
+        HttpContext context, ApiRequest request, Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> answer)
+        where TRequest : class, new()
+    {
+        (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, int.MaxValue);
+        if (requests is null)
+        {
+            return unread;
+        }
+
+        try
+        {
+            context.Response.BeginStream(MediaTypes.Json);
+            EtcdCall own = new(request.Call, context.RequestAborted);
+            await guard.RunAsync(context, own, call => answer(call, new ListReader<TRequest>(requests), new LineWriter<TResponse>(context.Response)));
+        }
+        catch (RpcException refused)
+        {
+            EtcdRefusal.WriteStreamEnd(context.Response, refused.Status);
+        }
+
+        return null;
+    }
+
+    private static ReadOnlyMemory<byte> Encode<T>(T message)
+    {
+        ArrayBufferWriter<byte> body = new(256);
+        EtcdJson.Write(body, message);
+        return body.WrittenMemory;
+    }
+
+    /// <summary>Writes a response as fast as the client reads: its other fields, and then its operations or its <see cref="DeferredItems"/>.</summary>
+    private static async Task WriteLongAsync<T>(PipeWriter body, T response)
+    {
+        if (response is TxnResponse { Responses: [_, ..] operations } transaction)
+        {
+            await WriteListAsync(body, Encode(transaction with { Responses = null }), "responses", operations, operation => WriteAsync(body, operation));
+        }
+        else if (DeferredItems.In(response).FirstOrDefault() is { } deferred)
+        {
+            await WriteListAsync(body, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.Items(), item =>
+            {
+                EtcdJson.Write(body, item);
+                return Task.CompletedTask;
+            });
+        }
+        else
+        {
+            EtcdJson.Write(body, response);
+        }
+    }
+
+    private static async Task WriteAsync(PipeWriter body, ResponseOp operation)
+    {
+        await (operation switch
+        {
+            { ResponseRange: { } range } => WriteFieldAsync("response_range", range),
+            { ResponsePut: { } put } => WriteFieldAsync("response_put", put),
+            { ResponseDeleteRange: { } delete } => WriteFieldAsync("response_delete_range", delete),
+            _ => WriteFieldAsync("response_txn", operation.ResponseTxn),
+        });
+        body.Write("}"u8);
+
+        Task WriteFieldAsync<T>(string name, T value)
+        {
+            Encoding.UTF8.GetBytes($"{{\"{name}\":", body);
+            return WriteLongAsync(body, value);
+        }
+    }
+
+    /// <param name="head">An object with at least one field. The list becomes its last.</param>
+    private static async Task WriteListAsync<T>(PipeWriter body, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
+    {
+        body.Write(head.Span[..^1]);
+        Encoding.UTF8.GetBytes($",\"{name}\":[", body);
+        foreach ((int i, T element) in elements.Index())
+        {
+            body.Write(i == 0 ? ""u8 : ","u8);
+            await write(element);
+            if (!await body.SendAsync())
+            {
+                throw new OperationCanceledException();
+            }
+        }
+
+        body.Write("]}"u8);
+    }
+
+    /// <summary>Reads the body. An empty one is a request without fields.</summary>
+    /// <returns>At least one message; or none, and either the problem, or null if the client has got its answer.</returns>
+    private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
+        where T : new()
+    {
+        using BodyBuffer body = bodies.NewBuffer();
+        ApiRoute route = request.Caller.Refusal is null ? request.Route : request.Route with { BodyLimit = CallMemory.CheckPublicAsync };
+        if (await bodies.ReadAsync(context, route, body) is { } refused)
+        {
+            return (null, refused);
+        }
+
+        try
+        {
+            return (body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span, maxCount), null);
+        }
+        catch (JsonException malformed)
+        {
+            EtcdRefusal.WriteJson(context.Response, new Status(StatusCode.InvalidArgument, $"the body is not such a request: {malformed.Message}"));
+            return (null, null);
+        }
+    }
+
+    /// <summary>Sends each message as one HTTP chunk. OpenStack's client parses chunks, not lines.</summary>
+    private sealed class LineWriter<T>(HttpResponse response) : IServerStreamWriter<T>
+    {
+        /// <inheritdoc/>
+        public WriteOptions? WriteOptions { get; set; }
+
+        /// <inheritdoc/>
+        public Task WriteAsync(T message) => WriteAsync(message, response.HttpContext.RequestAborted);
+
+        /// <inheritdoc/>
+        public async Task WriteAsync(T message, CancellationToken cancellationToken)
+        {
+            using PoolingArrayBufferWriter<byte> line = new();
+            line.Write("{\"result\":"u8);
+            EtcdJson.Write(line, message);
+            line.Write("}\n"u8);
+            await response.BodyWriter.WriteAsync(line.WrittenMemory, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,299 @@
+using System.IO.Hashing;
+using System.Text;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Transactions;
+using RaftStore.Node;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+using RaftStore.Server.Watches;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>etcd's services <c>Lock</c> and <c>Election</c>. Everyone who waits has a key under the name of the lock, and the oldest key wins. etcd's clients
+/// make the same keys themselves, so both queue together.</summary>
+internal sealed class QueueCalls(NodeHost host, StoreService store, EtcdKvService keys, EtcdTxnService transactions, CancellationToken stopping)
+{
+    /// <summary>The time to live of a lease that is made for a caller without one.</summary>
+    private const long LeaseTtlMs = 60_000;
+
+    /// <summary>How long to try to leave a queue. Then the lease has ended, unless its owner still renews it.</summary>
+    private const int MaxLeavingTries = 120;
+
+    private static readonly TimeSpan LeavingPause = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Waits for a lock.</summary>
+    public async Task<LockResponse> LockAsync(EtcdCall call, LockRequest request)
+    {
+        (KeyValue own, _) = await EnterAsync(call, request.Name, request.Lease, value: null);
+        return new LockResponse { Header = host.Header(), Key = own.Key };
+    }
+
+    /// <summary>Gives a lock back.</summary>
+    public async Task<HeaderResponse> UnlockAsync(EtcdCall call, UnlockRequest request) =>
+        new() { Header = (await keys.DeleteRangeAsync(call, new DeleteRangeRequest { Key = request.Key })).Header };
+
+    /// <summary>Waits until the caller is elected.</summary>
+    public async Task<CampaignResponse> CampaignAsync(EtcdCall call, CampaignRequest request)
+    {
+        (KeyValue own, ResponseHeader entered) = await EnterAsync(call, request.Name, request.Lease, request.Value);
+        return new CampaignResponse
+        {
+            Header = entered,
+            Leader = new LeaderKey { Name = request.Name, Key = own.Key, Rev = own.CreateRevision, Lease = own.Lease },
+        };
+    }
+
+    /// <summary>Changes the leader's value.</summary>
+    public async Task<HeaderResponse> ProclaimAsync(EtcdCall call, ProclaimRequest request)
+    {
+        LeaderKey leader = request.Leader ?? throw MissingLeader();
+        PutRequest put = new() { Key = leader.Key, Value = request.Value, Lease = leader.Lease };
+        return await IfLeaderAsync(call, leader, new RequestOp { RequestPut = put }) ?? throw NotLeader();
+    }
+
+    /// <summary>Steps down. Whoever does not lead has nothing to do.</summary>
+    public async Task<HeaderResponse> ResignAsync(EtcdCall call, ResignRequest request)
+    {
+        LeaderKey leader = request.Leader ?? throw MissingLeader();
+        DeleteRangeRequest delete = new() { Key = leader.Key };
+        return await IfLeaderAsync(call, leader, new RequestOp { RequestDeleteRange = delete }) ?? new HeaderResponse { Header = host.Header() };
+    }
+
+    /// <summary>Reads the leader's key.</summary>
+    public async Task<LeaderResponse> LeaderAsync(EtcdCall call, LeaderRequest request)
+    {
+        RangeResponse found = await OldestAsync(call, request.Name);
+        return found.Kvs is [var leader]
+            ? new LeaderResponse { Header = found.Header, Kv = leader } : throw EtcdErrors.Unknown("election: no leader");
+    }
+
+    /// <summary>Sends the leader's key, and every value that it proclaims. Then it does the same for the next leader.</summary>
+    public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> answers)
+    {
+        for (long sent = 0; ;)
+        {
+            RangeResponse found = await OldestAsync(call, request.Name);
+            (KeyValue? leader, long revision) = (found.Kvs?.FirstOrDefault(), found.Header!.Revision);
+            leader ??= await ChangesAsync(call, new WatchQuery(Under(request.Name)) { HasDeletes = false }, revision).FirstOrDefaultAsync();
+            if (leader is null)
+            {
+                continue;
+            }
+
+            revision = Math.Max(revision, leader.ModRevision);
+            IAsyncEnumerable<KeyValue> values = ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision).Prepend(leader);
+            await foreach (KeyValue value in values.TakeWhile(value => value.Version > 0).Where(value => value.ModRevision != sent))
+            {
+                sent = value.ModRevision;
+                await answers.WriteAsync(new LeaderResponse { Header = host.HeaderAt(Math.Max(revision, sent)), Kv = value }, call.Cancelled);
+            }
+        }
+    }
+
+    private static RpcException MissingLeader() => EtcdErrors.Unknown("\"leader\" field must be provided");
+
+    private static RpcException NotLeader() => EtcdErrors.Unknown("election: not leader");
+
+    private static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
+
+    /// <summary>All calls with one name and lease share a key, and a later one must not write it. So they meet at an idempotency key: of
+    /// <see cref="TryLeaveAsync"/> and <see cref="PinAsync"/>, only the first is carried out.</summary>
+    private static ServiceCall Once(EtcdCall call, KeyValue own) => call.Service with
+    {
+        Caller = Caller.Cluster,
+        Guard = new WriteGuard(FormattableString.Invariant($"queue-{own.CreateRevision}-{XxHash64.HashToUInt64(own.Key.Span):x}"), 0, Lock: null, 0),
+    };
+
+    /// <summary>Joins a queue, and waits until nobody is before the caller.</summary>
+    /// <param name="value">What the key must hold; null to leave an existing one as it is.</param>
+    /// <returns>The caller's key, and the header of the transaction that joined.</returns>
+    private async Task<(KeyValue Own, ResponseHeader Entered)> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte>? value)
+    {
+        if (lease == 0)
+        {
+            ChangeOutcome granted = await store.WriteAsync(call.Service, new GrantLeaseCommand(0, LeaseTtlMs));
+            lease = granted.Problem is { } refused ? throw EtcdErrors.Of(refused) : granted.Result.Lease!.Value.Id;
+        }
+
+        string digits = lease < 0 ? FormattableString.Invariant($"-{-(Int128)lease:x}") : FormattableString.Invariant($"{lease:x}");
+        byte[] key = [.. name.Span, .. Encoding.ASCII.GetBytes("/" + digits)];
+        RequestOp read = new() { RequestRange = new RangeRequest { Key = key } };
+        RequestOp put = new() { RequestPut = new PutRequest { Key = key, Value = value.GetValueOrDefault(), Lease = lease } };
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
+        call = call with { Cancelled = end.Token, Http = null };
+        while (true)
+        {
+            Compare isNew = new() { Key = key, Target = CompareTarget.Create };
+            TxnResponse entered = await TxnAsync(call, new TxnRequest { Compare = [isNew], Success = [put, read], Failure = [read] });
+            KeyValue own = entered.Responses![^1].ResponseRange!.Kvs![0];
+            try
+            {
+                if (value is { } wanted && !wanted.Span.SequenceEqual(own.Value.Span))
+                {
+                    await IfLeaderAsync(call, new LeaderKey { Key = key, Rev = own.CreateRevision }, put);
+                }
+
+                bool isOldest = await WaitForTurnAsync(call, Under(name), own);
+                if (isOldest && entered.Succeeded)
+                {
+                    return (own, entered.Header!);
+                }
+
+                // The call that created the key may fail at any moment, and must not delete it once this one has the lock.
+                bool hasAnotherLeft = await PinAsync(call, own);
+                if (isOldest && await WaitForTurnAsync(call, Under(name), own))
+                {
+                    return (own, entered.Header!);
+                }
+
+                // If another call's failure has deleted the key, this call joins the queue again.
+                if (!hasAnotherLeft)
+                {
+                    throw EtcdErrors.Unknown("mutex: session is expired");
+                }
+            }
+            catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
+            {
+                // The caller has gone, or hears that it has no place in the queue. Then its key must not hold up those behind it.
+                // That also holds if they have lost the permission for it.
+                Func<Task<bool>> leave = () => TryLeaveAsync(Once(call, own), Under(name), own, isCreator: entered.Succeeded);
+                _ = await leave() ? Task.CompletedTask : Task.Run(() => KeepTryingAsync(leave), CancellationToken.None);
+                throw stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
+            }
+        }
+    }
+
+    /// <summary>Waits until a key is the oldest of its queue. It watches only that key and the one before it, so an unlock wakes one caller.</summary>
+    /// <returns>False if the key is gone.</returns>
+    private async Task<bool> WaitForTurnAsync(EtcdCall call, KeyRange queue, KeyValue own)
+    {
+        while (true)
+        {
+            RangeResponse last = await keys.RangeAsync(call, new RangeRequest
+            {
+                Key = queue.Start,
+                RangeEnd = queue.End!.Value,
+                MaxCreateRevision = own.CreateRevision,
+                SortTarget = SortTarget.Create,
+                SortOrder = SortOrder.Descend,
+                Limit = 2,
+                KeysOnly = true,
+            });
+            if (last.Kvs is not [var newest, ..] || newest.CreateRevision != own.CreateRevision)
+            {
+                return false;
+            }
+
+            if (last.Kvs is not [_, var before])
+            {
+                return true;
+            }
+
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+            Task[] deletes = [.. new[] { before, own }.Select(key => new WatchQuery(KeyRange.Only(key.Key)) { HasPuts = false })
+                .Select(query => ChangesAsync(call with { Cancelled = either.Token }, query, last.Header!.Revision).AnyAsync().AsTask())];
+            Task first = await Task.WhenAny(deletes);
+            await either.CancelAsync();
+            await Task.WhenAll(deletes).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await first;
+        }
+    }
+
+    /// <summary>Keeps trying to leave after the call has failed.</summary>
+    private async Task KeepTryingAsync(Func<Task<bool>> leave)
+    {
+        for (int i = 0; i < MaxLeavingTries && !stopping.IsCancellationRequested; i++)
+        {
+            await Task.Delay(LeavingPause, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (await leave())
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>Makes sure that no failed call deletes a key from now on.</summary>
+    /// <returns>True if one has already tried to.</returns>
+    private async Task<bool> PinAsync(EtcdCall call, KeyValue own) =>
+        (await store.WriteAsync(Once(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
+        && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
+
+    /// <summary>Deletes a failed call's key, unless it is pinned.</summary>
+    /// <param name="isCreator">False if an earlier call has created the key. That one may have the lock, so the key stays if it is the oldest.</param>
+    /// <returns>False if the cluster did not answer.</returns>
+    private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
+    {
+        (KvOperations delete, KvOperations unlessOldest) = (new(), new());
+        delete.Delete(new DeleteCommand(own.Key.Span));
+        KvCompare isOldest = new(queue.Start, queue, KvCompareTarget.CreateRevision, KvCompareOperator.Greater, own.CreateRevision - 1, default);
+        unlessOldest.Transact(new KvTransaction([isOldest], new KvOperations(), delete));
+        KvCompare isSame = KvCompare.Of(own.Key, KvCompareTarget.CreateRevision, KvCompareOperator.Equal, own.CreateRevision);
+        ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
+        if (left.Result.Status == KvStatus.TooManyKeys)
+        {
+            // Nobody has the lock through a key that is not the oldest, so this much is safe without the idempotency key.
+            await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
+        }
+
+        return left.Problem is null || left.Problem.Type == ProblemType.KeyReused;
+    }
+
+    private async Task<HeaderResponse?> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
+    {
+        TxnResponse done = await TxnAsync(call, new TxnRequest
+        {
+            Compare = [new Compare { Key = leader.Key, Target = CompareTarget.Create, CreateRevision = leader.Rev }],
+            Success = [then],
+        });
+        return done.Succeeded ? new HeaderResponse { Header = done.Header } : null;
+    }
+
+    /// <summary>These services of etcd 3.5.30 are clients of its store, and pass its refusals on without their code.</summary>
+    private async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
+    {
+        try
+        {
+            return await transactions.TxnAsync(call, request);
+        }
+        catch (RpcException refused) when (refused.StatusCode is StatusCode.NotFound or StatusCode.InvalidArgument)
+        {
+            throw EtcdErrors.Unknown(refused.Status.Detail);
+        }
+    }
+
+    private Task<RangeResponse> OldestAsync(EtcdCall call, ReadOnlyMemory<byte> name)
+    {
+        KeyRange range = Under(name);
+        return keys.RangeAsync(call with { Http = null }, new RangeRequest
+        {
+            Key = range.Start,
+            RangeEnd = range.End!.Value,
+            SortTarget = SortTarget.Create,
+            Limit = 1,
+        });
+    }
+
+    /// <summary>The changes after a revision, with version 0 for a delete. They end where history no longer tells.</summary>
+    private async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
+    {
+        (WatchStream? stream, Problem? problem) = await store.WatchAsync(call.Service, query, afterRevision);
+        using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
+        for (List<WatchMessage> messages = []; changes is { ResumeAt: 0 }; messages.Clear())
+        {
+            if (changes.IsStalled)
+            {
+                throw host.Replica!.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
+            }
+
+            await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
+            foreach (WatchedChange change in messages.SelectMany(message => message.Changes))
+            {
+                yield return change.Item.ToMessage();
+            }
+        }
+    }
+}

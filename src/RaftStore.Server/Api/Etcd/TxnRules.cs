@@ -1,0 +1,102 @@
+using System.IO.Hashing;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Kv.Transactions;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Which transactions etcd 3.5.30 refuses before it applies them. The state machine would take more.</summary>
+internal static class TxnRules
+{
+    private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder =
+        Comparer<ReadOnlyMemory<byte>>.Create((left, right) => left.Span.SequenceCompareTo(right.Span));
+
+    /// <summary>Checks a transaction.</summary>
+    /// <returns>The number of its comparisons and operations, nested ones included.</returns>
+    /// <exception cref="Grpc.Core.RpcException">It has too many of them, one is malformed, or two conflict.</exception>
+    public static int Check(TxnRequest request)
+    {
+        int total = CheckParts(request, KvTransaction.MaxOperations);
+        foreach (List<RequestOp>? branch in (ReadOnlySpan<List<RequestOp>?>)[request.Success, request.Failure])
+        {
+            if (MayConflict(branch ?? []))
+            {
+                CheckConflicts(branch);
+            }
+        }
+
+        return total;
+    }
+
+    /// <summary>False for most branches: those with one plain operation, or with only reads and puts of different keys.</summary>
+    private static bool MayConflict(List<RequestOp> branch)
+    {
+        if (branch is [] or [{ RequestTxn: null }])
+        {
+            return false;
+        }
+
+        HashSet<ulong> hashes = new(branch.Count);
+        return !branch.TrueForAll(operation => operation.RequestPut is { } put
+            ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
+    }
+
+    /// <param name="maxParts">The longest list that it may have. A nested transaction gets what the longest list around it leaves.</param>
+    private static int CheckParts(TxnRequest request, int maxParts)
+    {
+        (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);
+        int left = maxParts - Math.Max(compares.Count, Math.Max(success.Count, failure.Count));
+        if (left < 0)
+        {
+            throw EtcdErrors.TooManyOperations();
+        }
+
+        // JSON can have null in a list.
+        return compares.Exists(compare => compare is not { Key.IsEmpty: false }) ? throw EtcdErrors.EmptyKey()
+            : compares.Count + success.Concat(failure).Sum(operation => 1 + operation switch
+            {
+                not null when KindsOf(operation) > 1 => throw EtcdErrors.Invalid("an operation of a txn request has more than one kind"),
+                { RequestRange.Key.IsEmpty: true } or { RequestDeleteRange.Key.IsEmpty: true } => throw EtcdErrors.EmptyKey(),
+                { RequestPut: { } put } when EtcdKvService.CheckPut(put) is var _ => 0,
+                { RequestTxn: { } nested } => CheckParts(nested, left),
+                { RequestRange: not null } or { RequestDeleteRange: not null } => 0,
+                _ => throw EtcdErrors.KeyNotFound(),
+            });
+    }
+
+    private static int KindsOf(RequestOp operation) => (operation.RequestRange is null ? 0 : 1) + (operation.RequestPut is null ? 0 : 1)
+        + (operation.RequestDeleteRange is null ? 0 : 1) + (operation.RequestTxn is null ? 0 : 1);
+
+    /// <summary>A branch may not put a key twice, or put and delete it. But etcd overlooks a delete without an end, and one in a nested transaction that
+    /// follows another nested one with the put.</summary>
+    /// <returns>What the branch may put and delete.</returns>
+    private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(List<RequestOp>? branch)
+    {
+        branch ??= [];
+        SortedSet<ReadOnlyMemory<byte>> puts = new(KeyOrder);
+        List<KeyRange> deletes = [];
+        AddPuts(branch.Where(operation => operation.RequestPut is not null).Select(operation => operation.RequestPut!.Key));
+        foreach (TxnRequest nested in branch.Select(operation => operation.RequestTxn).OfType<TxnRequest>().Reverse())
+        {
+            var (success, failure) = (CheckConflicts(nested.Success), CheckConflicts(nested.Failure));
+            AddDeletes(success.Deletes.Concat(failure.Deletes));
+            AddPuts(success.Puts.Concat(failure.Puts.Where(key => !success.Puts.Contains(key))));
+        }
+
+        AddDeletes(branch.Select(operation => operation.RequestDeleteRange).OfType<DeleteRangeRequest>()
+            .Select(delete => delete.RangeEnd.IsEmpty ? KeyRange.Only(delete.Key) : KeyRange.Between(delete.Key, delete.RangeEnd)));
+        return (puts, deletes);
+
+        void AddPuts(IEnumerable<ReadOnlyMemory<byte>> keys)
+        {
+            if (!keys.All(puts.Add))
+            {
+                throw EtcdErrors.DuplicateKey();
+            }
+        }
+
+        void AddDeletes(IEnumerable<KeyRange> ranges) => deletes.AddRange(ranges.Select(range =>
+            KeyOrder.Compare(range.Start, puts.Max) <= 0 && range.Contains(puts.GetViewBetween(range.Start, puts.Max).Min.Span)
+                ? throw EtcdErrors.DuplicateKey() : range));
+    }
+}

@@ -1,0 +1,360 @@
+using System.Runtime.ExceptionServices;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kv.Auth;
+using RaftStore.Node;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+using RaftStore.Server.Watches;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>A client's stream of watches. Each watch reads its changes in a task of its own, and they take turns to send.</summary>
+/// <param name="progressInterval">How long a watch that asked for news of its progress may be silent.</param>
+internal sealed class WatchSession(
+    NodeHost host, StoreService store, EtcdCall call, CallMemory memory, TimeSpan progressInterval, IServerStreamWriter<WatchResponse> answers)
+    : IAsyncDisposable
+{
+    /// <summary>The id in answers that concern no watch, or all of them.</summary>
+    private const long NoWatch = -1;
+
+    /// <summary>How much memory the changes from history in one response may take, in bytes, unless one revision needs more.</summary>
+    private const long MaxHistoryBytes = 32 << 20;
+
+    /// <summary>How long a new watch waits until this node has caught up, in milliseconds.</summary>
+    private const int ConfirmTimeoutMs = 2000;
+
+    /// <summary>How many ids of compacted watches to remember for clients that never cancel them.</summary>
+    private const int MaxCompacted = 10_000;
+
+    /// <summary>How long a stream stays open that can have no watch, because its client is not logged in.</summary>
+    private static readonly TimeSpan StrangerLifetime = TimeSpan.FromSeconds(8);
+
+    private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
+
+    /// <summary>How often to look whether all changes up to the latest revision are sent, when the client asked for its progress.</summary>
+    private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(5);
+
+    private static readonly TimeSpan MaxProgressPause = TimeSpan.FromSeconds(1);
+
+    private readonly CancellationTokenSource _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+
+    /// <summary>Whoever holds it may send, and may change the watches.</summary>
+    private readonly SemaphoreSlim _turn = new(1, 1);
+
+    private readonly Dictionary<long, EtcdWatcher> _watches = [];
+
+    /// <summary>As in etcd, a watch that has ended as compacted keeps its id until the client cancels it.</summary>
+    private readonly HashSet<long> _compacted = [];
+
+    private readonly List<Task> _tasks = [];
+    private readonly object _memoryOwner = call.Http is { } http ? ResponseMemory.OwnerOf(http) : new object();
+    private long _nextId;
+    private bool _owesProgress;
+    private volatile ExceptionDispatchInfo? _failure;
+
+    /// <summary>Carries out the client's requests until it disconnects.</summary>
+    /// <exception cref="RpcException">This node cannot serve the stream any more.</exception>
+    public async Task RunAsync(IAsyncStreamReader<WatchRequest> requests)
+    {
+        if (call.Service.Caller.Refusal is { } stranger)
+        {
+            _failure = ExceptionDispatchInfo.Capture(EtcdErrors.Of(stranger));
+            _end.CancelAfter(StrangerLifetime);
+        }
+
+        try
+        {
+            await ServeAsync(requests);
+        }
+        catch (OperationCanceledException) when (_failure is not null)
+        {
+            // A watch has ended the stream. The client hears why below.
+        }
+
+        _failure?.Throw();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _end.CancelAsync();
+        await Task.WhenAll(_tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _turn.Dispose();
+        _end.Dispose();
+    }
+
+    private async Task ServeAsync(IAsyncStreamReader<WatchRequest> requests)
+    {
+        while (await requests.MoveNext(_end.Token))
+        {
+            if (_tasks.Count > 2 * _watches.Count)
+            {
+                _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
+            }
+
+            WatchRequest request = requests.Current;
+            if (request.CreateRequest is { } create)
+            {
+                await CreateAsync(create);
+            }
+            else if (request.CancelRequest is { } cancel)
+            {
+                await EndAsync(cancel.WatchId, new WatchResponse { WatchId = cancel.WatchId, Canceled = true });
+            }
+            else if (request.ProgressRequest is not null && !_owesProgress && call.Service.Caller.Refusal is null)
+            {
+                _owesProgress = true;
+                _tasks.Add(TellProgressAsync());
+            }
+        }
+
+        // The client has nothing more to ask, and goes on reading.
+        await Task.Delay(Timeout.Infinite, _end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task CreateAsync(WatchCreateRequest request)
+    {
+        WatchQuery? query = EtcdWatcher.ToQuery(request);
+        string? refusal = request.StartRevision < 0 ? EtcdErrors.Compacted().Status.Detail
+            : call.Service.Caller.Refusal is { } stranger ? ReasonOf(EtcdErrors.Of(stranger))
+            : query is null ? "mvcc: watcher range is empty" : null;
+        (WatchStream? stream, Problem? problem) = (null, null);
+        try
+        {
+            (stream, problem) = refusal is null ? await OpenAsync(query!, request.StartRevision) : default;
+            refusal ??= problem?.Type == ProblemType.Unauthenticated ? ReasonOf(EtcdErrors.Of(problem)) : null;
+        }
+        catch (AccessDeniedException denied)
+        {
+            refusal = ReasonOf(EtcdErrors.Of(denied));
+        }
+
+        if (refusal is not null)
+        {
+            // The other watches of the stream go on.
+            await SendAsync(Refusal(refusal));
+            return;
+        }
+
+        if (problem is not null && problem.Type != ProblemType.Compacted)
+        {
+            throw EtcdErrors.Of(problem);
+        }
+
+        try
+        {
+            await AddAsync(request, stream);
+        }
+        catch (Exception)
+        {
+            stream?.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>A watch from now on begins after all that the cluster has acknowledged. Without a majority it begins, as in etcd, at this node's
+    /// revision.</summary>
+    private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
+    {
+        long after = startRevision - 1;
+        if (startRevision == 0)
+        {
+            if (!host.Replica!.Status.Leader.IsNone)
+            {
+                await host.Replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs);
+            }
+
+            after = host.Header().Revision;
+        }
+
+        return await store.WatchAsync(call.Service, query, after);
+    }
+
+    /// <summary>An error as Go prints it. jetcd logs in again when it reads that of an invalid token.</summary>
+    private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
+
+    /// <summary>Gives a watch its id, tells the client, and begins to follow it.</summary>
+    /// <param name="stream">Null if its start has been compacted. If this throws, the caller still owns it.</param>
+    private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
+    {
+        await _turn.WaitAsync(_end.Token);
+        try
+        {
+            if (request.WatchId != 0 && IsInUse(request.WatchId))
+            {
+                await answers.WriteAsync(Refusal("mvcc: duplicate watch ID provided on the WatchStream"), _end.Token);
+                stream?.Dispose();
+                return;
+            }
+
+            long id = request.WatchId != 0 ? request.WatchId : FreeId();
+            ResponseHeader header = request.StartRevision == 0 && stream is not null ? host.HeaderAt(stream.Revision) : host.Header();
+            await answers.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
+            if (stream is null)
+            {
+                KeepId(id);
+                await answers.WriteAsync(
+                    new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = host.Replica!.View!.WatchableRevision }, _end.Token);
+                return;
+            }
+
+            // Clients expect what they have missed in one answer.
+            stream.PieceBytes = MaxHistoryBytes;
+            stream.NeedsLeader = false;
+            stream.MemoryOwner = _memoryOwner;
+            EtcdWatcher watch = new(id, request, stream, header.Revision, _end.Token);
+            _watches.Add(id, watch);
+            _tasks.Add(FollowAsync(watch));
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    private bool IsInUse(long id) => _watches.ContainsKey(id) || _compacted.Contains(id);
+
+    private void KeepId(long id)
+    {
+        if (_compacted.Count < MaxCompacted)
+        {
+            _compacted.Add(id);
+        }
+    }
+
+    private long FreeId()
+    {
+        while (IsInUse(_nextId))
+        {
+            _nextId++;
+        }
+
+        return _nextId++;
+    }
+
+    private WatchResponse Refusal(string reason) =>
+        new() { Header = host.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
+
+    private async Task FollowAsync(EtcdWatcher watch)
+    {
+        try
+        {
+            List<WatchMessage> messages = [];
+            while (watch.Stream.ResumeAt == 0)
+            {
+                messages.Clear();
+                await watch.Stream.ReadAsync(messages, watch.Request.ProgressNotify ? progressInterval : LongTime, watch.Ended);
+                long revision = watch.Stream.Revision;
+                if (messages.Count > 0)
+                {
+                    // Only gRPC's calls have their request.
+                    foreach ((WatchResponse response, long last, long bytes) in watch.ToAnswers(messages, isEncoded: call.Http is not null))
+                    {
+                        await SendAsync(response with { Header = host.HeaderAt(last) }, watch, bytes);
+                    }
+                }
+                else if (watch.Stream.IsStalled)
+                {
+                    throw EtcdErrors.Stalled();
+                }
+                else if (watch.Request.ProgressNotify && watch.Stream.ResumeAt == 0 && revision >= watch.Request.StartRevision)
+                {
+                    await SendAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = watch.Id }, watch);
+                }
+            }
+
+            await EndAsync(watch.Id, new WatchResponse { WatchId = watch.Id, Canceled = true, CompactRevision = watch.Stream.ResumeAt });
+        }
+        catch (AccessDeniedException denied)
+        {
+            await EndAsync(watch.Id, new WatchResponse { WatchId = watch.Id, Canceled = true, CancelReason = ReasonOf(EtcdErrors.Of(denied)) });
+        }
+        catch (OperationCanceledException) when (watch.Ended.IsCancellationRequested)
+        {
+            // The client has ended the watch, or the whole stream.
+        }
+        catch (Exception failure)
+        {
+            // The client must not take silence for a quiet store.
+            _failure = ExceptionDispatchInfo.Capture(failure);
+            await _end.CancelAsync();
+        }
+        finally
+        {
+            watch.Dispose();
+        }
+    }
+
+    /// <summary>Tells the client a revision up to which every watch of the stream has sent everything.</summary>
+    private async Task TellProgressAsync()
+    {
+        // A watch may begin at a revision that is far away.
+        TimeSpan pause = ProgressPause;
+        for (bool isTold = false; !isTold; pause = pause < MaxProgressPause ? pause * 2 : pause)
+        {
+            await Task.Delay(pause, _end.Token);
+            // The client may know of writes that this node has not applied yet.
+            if ((await store.ReadAsync(call.Service, default)).View is not { Revision: var revision })
+            {
+                continue;
+            }
+
+            await _turn.WaitAsync(_end.Token);
+            try
+            {
+                isTold = _watches.Values.All(watch => watch.Request.StartRevision <= revision && watch.Stream.IsHandled(revision));
+                if (isTold)
+                {
+                    _owesProgress = false;
+                    await answers.WriteAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
+                }
+            }
+            finally
+            {
+                _turn.Release();
+            }
+        }
+    }
+
+    private async Task EndAsync(long id, WatchResponse last)
+    {
+        await _turn.WaitAsync(_end.Token);
+        try
+        {
+            if (_watches.Remove(id, out EtcdWatcher? watch) || _compacted.Remove(id))
+            {
+                watch?.End();
+                if (last.CompactRevision != 0)
+                {
+                    KeepId(id);
+                }
+
+                await answers.WriteAsync(last with { Header = host.Header() }, _end.Token);
+            }
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    /// <summary>Sends an answer when it is its turn.</summary>
+    /// <param name="watch">The watch that it concerns. If that has ended, nothing is sent.</param>
+    /// <param name="bytes">What it takes in the connection's buffer until the client has read it.</param>
+    private async Task SendAsync(WatchResponse answer, EtcdWatcher? watch = null, long bytes = 0)
+    {
+        await _turn.WaitAsync(watch?.Ended ?? _end.Token);
+        try
+        {
+            using IDisposable? permit = await memory.HoldForWatchAsync(_memoryOwner, bytes, watch?.Ended ?? _end.Token);
+            watch?.Ended.ThrowIfCancellationRequested();
+            await answers.WriteAsync(answer, _end.Token);
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+}

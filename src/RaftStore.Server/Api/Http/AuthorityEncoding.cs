@@ -1,0 +1,29 @@
+using System.Text;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Decodes the host of an HTTP/2 request, without the scheme that etcd 3.4's client puts in front of it. Kestrel reads <c>:authority</c> with it, and
+/// would otherwise refuse every such request.</summary>
+internal sealed class AuthorityEncoding : ASCIIEncoding
+{
+    private static ReadOnlySpan<byte> Mark => "://"u8;
+
+    /// <inheritdoc/>
+    public override int GetCharCount(ReadOnlySpan<byte> bytes) => base.GetCharCount(HostIn(bytes));
+
+    /// <inheritdoc/>
+    public override int GetChars(ReadOnlySpan<byte> bytes, Span<char> chars) => base.GetChars(HostIn(bytes), chars);
+
+    /// <inheritdoc/>
+    public override unsafe int GetCharCount(byte* bytes, int count) => GetCharCount(new ReadOnlySpan<byte>(bytes, count));
+
+    /// <inheritdoc/>
+    public override unsafe int GetChars(byte* bytes, int byteCount, char* chars, int charCount) =>
+        GetChars(new ReadOnlySpan<byte>(bytes, byteCount), new Span<char>(chars, charCount));
+
+    private static ReadOnlySpan<byte> HostIn(ReadOnlySpan<byte> bytes)
+    {
+        int mark = bytes.IndexOf(Mark);
+        return mark < 0 ? bytes : bytes[(mark + Mark.Length)..];
+    }
+}

@@ -1,0 +1,132 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Net;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>A request's body while it arrives. If it arrives at once, it is copied once. Otherwise its pieces are kept as they come, so that memory is
+/// used only for what has arrived, and joined at the end. The caller can ask for free space in front of it. One thread at a time; it can be reused.</summary>
+internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
+{
+    /// <summary>Small enough for the garbage collector's ordinary heap.</summary>
+    private const int PieceBytes = 64 << 10;
+
+    private readonly List<byte[]> _pieces = [];
+    private byte[] _whole = [];
+    private int _roomBytes;
+    private int _length;
+
+    /// <summary>Bytes of the body so far.</summary>
+    public int Length => _length;
+
+    /// <summary>The bookkeeping for a body that has not arrived completely.</summary>
+    public ArrivingBody Arrival { get; } = new();
+
+    /// <summary>The complete body; valid until <see cref="Dispose"/>.</summary>
+    public ReadOnlyMemory<byte> Bytes => _whole.AsMemory(_roomBytes, _length);
+
+    /// <summary>The complete body with the room in front of it, to write there; valid until <see cref="Dispose"/>.</summary>
+    public Memory<byte> WithRoom => _whole.AsMemory(0, _roomBytes + _length);
+
+    /// <summary>Starts a body.</summary>
+    /// <param name="roomBytes">Room to leave in front of it.</param>
+    /// <param name="reader">Where it comes from.</param>
+    /// <param name="client">The client's address.</param>
+    public void Begin(int roomBytes, PipeReader reader, IPAddress? client)
+    {
+        Arrival.Begin(reader, client);
+        _roomBytes = roomBytes;
+        _length = 0;
+    }
+
+    /// <summary>Adds bytes of the body.</summary>
+    /// <param name="isLast">True if nothing follows.</param>
+    /// <returns>False if there is no memory for another incomplete body, or for more of this one. None of the bytes were taken then.</returns>
+    public bool TryAppend(in ReadOnlySequence<byte> bytes, bool isLast)
+    {
+        if (!isLast || _pieces.Count > 0)
+        {
+            if (!TryKeep(bytes))
+            {
+                return false;
+            }
+
+            if (isLast)
+            {
+                Join();
+            }
+
+            return true;
+        }
+
+        _length = (int)bytes.Length;
+        _whole = ArrayPool<byte>.Shared.Rent(_roomBytes + _length);
+        bytes.CopyTo(_whole.AsSpan(_roomBytes));
+        return true;
+    }
+
+    /// <summary>Frees all memory. May be called more than once.</summary>
+    public void Dispose()
+    {
+        ForgetPieces();
+        if (_whole.Length > 0)
+        {
+            ArrayPool<byte>.Shared.Return(_whole);
+            _whole = [];
+        }
+    }
+
+    private bool TryKeep(in ReadOnlySequence<byte> bytes)
+    {
+        int missingPieces = ((_length + (int)bytes.Length + PieceBytes - 1) / PieceBytes) - _pieces.Count;
+        if (missingPieces > 0 && !arriving.TryReserve(Arrival, missingPieces * PieceBytes))
+        {
+            return false;
+        }
+
+        foreach (ReadOnlyMemory<byte> segment in bytes)
+        {
+            for (ReadOnlySpan<byte> rest = segment.Span; !rest.IsEmpty;)
+            {
+                int used = _length % PieceBytes;
+                if (used == 0)
+                {
+                    _pieces.Add(ArrayPool<byte>.Shared.Rent(PieceBytes));
+                }
+
+                int count = Math.Min(rest.Length, PieceBytes - used);
+                rest[..count].CopyTo(_pieces[^1].AsSpan(used));
+                rest = rest[count..];
+                _length += count;
+            }
+        }
+
+        arriving.Advance(Arrival, _length);
+        return true;
+    }
+
+    private void Join()
+    {
+        _whole = ArrayPool<byte>.Shared.Rent(_roomBytes + _length);
+        Span<byte> rest = _whole.AsSpan(_roomBytes, _length);
+        foreach (byte[] piece in _pieces)
+        {
+            int count = Math.Min(rest.Length, PieceBytes);
+            piece.AsSpan(0, count).CopyTo(rest);
+            rest = rest[count..];
+        }
+
+        ForgetPieces();
+    }
+
+    private void ForgetPieces()
+    {
+        if (_pieces.Count > 0)
+        {
+            _pieces.ForEach(piece => ArrayPool<byte>.Shared.Return(piece));
+            _pieces.Clear();
+        }
+
+        arriving.Leave(Arrival);
+    }
+}

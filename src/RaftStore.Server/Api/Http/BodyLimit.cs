@@ -1,0 +1,19 @@
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>The longest body that a route takes.</summary>
+/// <param name="bytes">The length that a body has, or will have.</param>
+/// <returns>Null if it may be that long; otherwise the error to answer with.</returns>
+internal delegate ValueTask<Problem?> BodyLimit(long bytes);
+
+/// <summary>Limits for bodies that are not values.</summary>
+internal static class BodyLimits
+{
+    /// <summary>For a JSON document with a few settings or addresses.</summary>
+    public static readonly BodyLimit SmallJson = Json(16 << 10);
+
+    /// <summary>For JSON documents up to a length.</summary>
+    public static BodyLimit Json(int maxBytes) => bytes => ValueTask.FromResult(
+        bytes <= maxBytes ? null : new Problem(ProblemType.InvalidRequest, $"The body is longer than {maxBytes} bytes."));
+}

@@ -1,0 +1,63 @@
+using System.Globalization;
+using RaftStore.Raft;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Sets the headers that every answer has.</summary>
+internal sealed class CommonHeaders(NodeHost host, string nodeName)
+{
+    /// <summary>In an answer, this node's cluster; in a request, the cluster that the client wants.</summary>
+    public const string ClusterHeader = "RaftStore-Cluster";
+
+    private const string RevisionHeader = "RaftStore-Revision";
+    private const string NodeHeader = "RaftStore-Node";
+    private const string LeaderHeader = "RaftStore-Leader";
+    private const string TermHeader = "RaftStore-Term";
+
+    /// <summary>Cached texts for leader and term: they change with an election or the members, not with every request.</summary>
+    private LeaderTexts _texts = LeaderTexts.Nobody;
+
+    /// <summary>The id of this node's cluster, which never changes; null until it is formed.</summary>
+    private string? _clusterText;
+
+    /// <inheritdoc cref="_clusterText"/>
+    public string? ClusterText => _clusterText ??= host.Cluster == ClusterId.None ? null : host.Cluster.ToString();
+
+    /// <summary>Sets them with this node's latest revision.</summary>
+    public void Apply(HttpResponse response) => Apply(response, host.Replica?.View?.Revision ?? 0);
+
+    /// <summary>Sets them with the revision that the answer refers to.</summary>
+    public void Apply(HttpResponse response, long revision)
+    {
+        LeaderTexts texts = Current();
+        IHeaderDictionary headers = response.Headers;
+        headers[RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
+        headers[NodeHeader] = nodeName;
+        headers[TermHeader] = texts.TermText;
+        if (ClusterText is { } cluster)
+        {
+            headers[ClusterHeader] = cluster;
+        }
+
+        if (texts.LeaderName is not null)
+        {
+            headers[LeaderHeader] = texts.LeaderName;
+        }
+    }
+
+    /// <summary>The leader's name, or null if none is known.</summary>
+    public string? LeaderName => Current().LeaderName;
+
+    private LeaderTexts Current()
+    {
+        LeaderTexts texts = _texts;
+        if (host.Replica?.Status is { } status && !texts.Fit(status))
+        {
+            texts = new LeaderTexts(status);
+            _texts = texts;
+        }
+
+        return texts;
+    }
+}

@@ -1,0 +1,84 @@
+using RaftStore.Raft.Membership;
+using RaftStore.Server.Faults;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary><c>/v1/faults</c>: shows, changes and clears the faults injected on this node.</summary>
+internal sealed class FaultsEndpoint(NodeHost host, BodyReader bodies, CommonHeaders common)
+{
+    /// <summary>Answers a request.</summary>
+    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    {
+        if (host.Faults is not { } faults)
+        {
+            return new Problem(ProblemType.NotFound, "Fault injection is off on this node: start it with --enable-fault-injection.");
+        }
+
+        QueryReader query = new(request.Target.Query);
+        if (query.Next())
+        {
+            return KvParameterNames.Unknown(query.Name);
+        }
+
+        string method = context.Request.Method;
+        FaultPlan plan = faults.Plan;
+        if (HttpMethods.IsPost(method))
+        {
+            using BodyBuffer body = bodies.NewBuffer();
+            if (await bodies.ReadJsonAsync(context, request.Route, body) is { } unread)
+            {
+                return unread;
+            }
+
+            if ((FaultsJson.Parse(body.Bytes, out FaultChange change) ?? CheckPeers(ByName(change))) is { } refused)
+            {
+                return refused;
+            }
+
+            plan = faults.Change(before => before.With(ByName(change)));
+        }
+        else if (HttpMethods.IsDelete(method))
+        {
+            plan = faults.Change(_ => FaultPlan.None);
+        }
+
+        byte[] answer = FaultsJson.Format(plan, faults.FramesDropped, faults.FramesDelayed);
+        common.Apply(context.Response);
+        WholeBody.Write(context.Response, MediaTypes.Json, answer);
+        return null;
+    }
+
+    /// <summary>Replaces the ids of members by their names.</summary>
+    private FaultChange ByName(FaultChange change) => change with { To = [.. change.To.Select(NameOf)], From = [.. change.From.Select(NameOf)] };
+
+    private string NameOf(string peer) => host.Members?.Members is { } members && members.All(member => member.Name != peer)
+        && members.FirstOrDefault(member => member.Id.ToString() == peer) is { } found ? found.Name : peer;
+
+    private Problem? CheckPeers(FaultChange change)
+    {
+        if (change.To.Count + change.From.Count == 0)
+        {
+            return null;
+        }
+
+        if (host.Members is not { } members)
+        {
+            return new Problem(ProblemType.Forming, host.PhaseDetail);
+        }
+
+        foreach (string peer in change.To.Concat(change.From))
+        {
+            Member? member = members.Members.FirstOrDefault(known => string.Equals(known.Name, peer, StringComparison.Ordinal));
+            if (member is null || member.Id == host.Id)
+            {
+                string names = string.Join(", ", members.Members.Where(known => known.Id != host.Id).Select(known => known.Name));
+                return new Problem(ProblemType.InvalidRequest, member is null
+                    ? $"There is no member '{peer}'. The others are {names}." : $"'{peer}' is this node itself. The others are {names}.");
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,58 @@
+using System.Collections.Frozen;
+using System.Net;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Settings;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Stops DNS rebinding: a web page that makes a browser reach this node under the page's own name. That needs a foreign name, and HTTP/1.1 without
+/// TLS: browsers speak HTTP/2 only with TLS, where the certificate stops it. Ports do not matter.</summary>
+internal sealed class HostFilter
+{
+    private readonly FrozenSet<string>.AlternateLookup<ReadOnlySpan<char>> _hosts;
+    private readonly bool _allowsAny;
+
+    /// <summary>Allows <c>localhost</c>, the hosts of <c>--listen</c> and <c>--advertise</c>, and <c>--allowed-hosts</c>.</summary>
+    public HostFilter(ServerSettings settings)
+    {
+        HashSet<string> hosts = new(StringComparer.OrdinalIgnoreCase) { "localhost" };
+        foreach (string url in settings.Listen.Append(settings.Advertise))
+        {
+            if (ClientUrl.TryParse(url, out ClientUrl address) && address.Endpoint is { IsEveryAddress: false } endpoint)
+            {
+                hosts.Add(endpoint.Host);
+            }
+        }
+
+        foreach (string host in settings.AllowedHosts)
+        {
+            hosts.Add(host.Trim('[', ']'));
+        }
+
+        _allowsAny = hosts.Contains("*");
+        _hosts = hosts.ToFrozenSet(StringComparer.OrdinalIgnoreCase).GetAlternateLookup<ReadOnlySpan<char>>();
+    }
+
+    /// <summary>True if a request may be served.</summary>
+    public bool Allows(HttpContext context) =>
+        HttpProtocol.IsHttp2(context.Request.Protocol) || Allows(context.Request.Headers.Host) || Http2Detection.IsTls(context);
+
+    /// <summary>True if this header is none, an IP address, or one of this node's names.</summary>
+    public bool Allows(string? header)
+    {
+        ReadOnlySpan<char> host = WithoutPort(header);
+        return _allowsAny || string.IsNullOrEmpty(header) || _hosts.Contains(host) || IPAddress.IsValid(host);
+    }
+
+    private static ReadOnlySpan<char> WithoutPort(ReadOnlySpan<char> header)
+    {
+        if (header.StartsWith("["))
+        {
+            int close = header.IndexOf(']');
+            return close < 0 ? default : header[1..close];
+        }
+
+        int colon = header.IndexOf(':');
+        return colon < 0 ? header : header[..colon];
+    }
+}

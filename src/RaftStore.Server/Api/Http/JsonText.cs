@@ -1,0 +1,133 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.IO.Pipelines;
+using System.Text.Encodings.Web;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Writes JSON directly into a response, without objects, strings or copies in between.</summary>
+internal static class JsonText
+{
+    /// <summary>Bytes written at a time. A multiple of three, so that base64 pads only at the end. It is small, because this many bytes, escaped, stay in
+    /// memory while a slow client reads.</summary>
+    private const int SliceBytes = 12 << 10;
+
+    /// <summary>When to flush: half of what the server buffers before it waits for the client.</summary>
+    private const int SendBytes = 32 << 10;
+
+    /// <summary>The most that JSON escaping lengthens a byte: <c>\u0000</c>.</summary>
+    private const int EscapeFactor = 6;
+
+    private const int EscapeSliceBytes = BlockBytes / EscapeFactor;
+
+    /// <summary>What fits into one of the server's 4,096-byte buffers along with the chunk's framing. Anything longer would take a buffer of twice the
+    /// size.</summary>
+    private const int BlockBytes = 4000;
+
+    /// <summary>Escapes only what JSON requires: the answer is never embedded in HTML.</summary>
+    private static readonly JavaScriptEncoder Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping;
+
+    /// <summary>Writes a number.</summary>
+    public static void WriteNumber(this IBufferWriter<byte> writer, long value)
+    {
+        const int MaxDigits = 20;
+        if (!Utf8Formatter.TryFormat(value, writer.GetSpan(MaxDigits), out int written))
+        {
+            throw new InvalidOperationException("A pipe returned less memory than was asked for.");
+        }
+
+        writer.Advance(written);
+    }
+
+    /// <summary>Writes short bytes as a quoted base64 string.</summary>
+    public static void WriteBase64String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> bytes)
+    {
+        writer.Write("\""u8);
+        WriteBase64(writer, bytes);
+        writer.Write("\""u8);
+    }
+
+    /// <summary>Writes short UTF-8 as a quoted string.</summary>
+    public static void WriteUtf8String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> utf8)
+    {
+        writer.Write("\""u8);
+        WriteEscaped(writer, utf8);
+        writer.Write("\""u8);
+    }
+
+    /// <summary>Flushes if enough is written, and waits for a client that reads more slowly.</summary>
+    /// <returns>False if the client has disconnected.</returns>
+    public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
+
+    /// <summary>Writes bytes of any length as a string, as base64 or as the UTF-8 they are, and flushes in between.</summary>
+    /// <returns>False if the client has disconnected.</returns>
+    public static async ValueTask<bool> WriteLongStringAsync(this PipeWriter writer, ReadOnlyMemory<byte> bytes, bool utf8)
+    {
+        writer.Write("\""u8);
+        while (!bytes.IsEmpty)
+        {
+            int length = Math.Min(bytes.Length, SliceBytes);
+            if (utf8)
+            {
+                length = WholeRunes(bytes.Span, length);
+                WriteEscaped(writer, bytes.Span[..length]);
+            }
+            else
+            {
+                WriteBase64(writer, bytes.Span[..length]);
+            }
+
+            bytes = bytes[length..];
+            if (!await writer.SendAsync())
+            {
+                return false;
+            }
+        }
+
+        writer.Write("\""u8);
+        return true;
+    }
+
+    private static async ValueTask<bool> FlushAsync(PipeWriter writer) => !(await writer.FlushAsync()).IsCompleted;
+
+    /// <summary>The longest prefix of at most <paramref name="length"/> bytes that does not split a character of valid UTF-8.</summary>
+    private static int WholeRunes(ReadOnlySpan<byte> utf8, int length)
+    {
+        if (length == utf8.Length)
+        {
+            return length;
+        }
+
+        while ((utf8[length] & 0xC0) == 0x80)
+        {
+            length--;
+        }
+
+        return length;
+    }
+
+    private static void WriteBase64(IBufferWriter<byte> writer, ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            const int PieceBytes = BlockBytes / 4 * 3;
+            int length = Math.Min(bytes.Length, PieceBytes);
+            Span<byte> target = writer.GetSpan(Base64.GetMaxEncodedToUtf8Length(length));
+            Base64.EncodeToUtf8(bytes[..length], target, out _, out int written);
+            writer.Advance(written);
+            bytes = bytes[length..];
+        }
+    }
+
+    private static void WriteEscaped(IBufferWriter<byte> writer, ReadOnlySpan<byte> utf8)
+    {
+        while (!utf8.IsEmpty)
+        {
+            int length = WholeRunes(utf8, Math.Min(utf8.Length, EscapeSliceBytes));
+            Span<byte> target = writer.GetSpan(length * EscapeFactor);
+            Encoder.EncodeUtf8(utf8[..length], target, out int consumed, out int written);
+            writer.Advance(written);
+            utf8 = utf8[consumed..];
+        }
+    }
+}

@@ -1,0 +1,94 @@
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.ObjectPool;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary><c>/v1/kv</c>: parses a request and passes it on as a read, list or write.</summary>
+internal sealed class KvEndpoints
+{
+    /// <summary>Parsed requests kept for reuse: about as many as are likely to run at once.</summary>
+    private const int MaxPooledRequests = 1024;
+
+    private readonly KvReads _reads;
+    private readonly KvLists _lists;
+    private readonly KvWrites _writes;
+    private readonly DefaultObjectPool<KvRequest> _pool;
+
+    /// <summary>Serves what <paramref name="store"/> has.</summary>
+    public KvEndpoints(StoreService store, BodyReader bodies, CommonHeaders common)
+    {
+        _reads = new KvReads(store, common);
+        _lists = new KvLists(store, common);
+        _writes = new KvWrites(store, bodies, common);
+        _pool = new DefaultObjectPool<KvRequest>(new PoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
+    }
+
+    /// <summary>Answers a request.</summary>
+    /// <returns>The error to answer with, or null if the answer is written.</returns>
+    public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest received)
+    {
+        string method = context.Request.Method;
+        bool isRead = HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
+        bool isPut = HttpMethods.IsPut(method);
+        KvRequest request = _pool.Get();
+        request.Received = received;
+        Problem? malformed = KvRequestParser.Parse(received.Target, request) ?? CheckForm(request, isRead, isPut);
+        if (malformed is null && !isPut && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true })
+        {
+            malformed = new Problem(ProblemType.InvalidRequest, $"A {method} here must not have a body.");
+        }
+
+        if (malformed is not null)
+        {
+            request.Dispose();
+            return ValueTask.FromResult<Problem?>(malformed);
+        }
+
+        // Each of these disposes of the request when it has written the answer.
+        if (isPut)
+        {
+            return _writes.PutAsync(context, request);
+        }
+
+        if (request.HasKey)
+        {
+            return isRead ? _reads.GetAsync(context, request) : _writes.DeleteAsync(context, request);
+        }
+
+        return isRead ? _lists.ListAsync(context, request) : _writes.DeleteRangeAsync(context, request);
+    }
+
+    private static Problem? CheckForm(KvRequest request, bool isRead, bool isPut)
+    {
+        if (request.HasKey)
+        {
+            return isRead ? KvRequestParser.CheckAllowed(request, KvParameterNames.ForGet, "a read of one key")
+                : isPut ? KvRequestParser.CheckAllowed(request, KvParameterNames.ForPut, "a write of one key")
+                : KvRequestParser.CheckAllowed(request, KvParameterNames.ForDelete, "the deletion of one key");
+        }
+
+        if (isPut)
+        {
+            return new Problem(ProblemType.InvalidKey, "A PUT needs a key: /v1/kv/KEY, or /v1/kv?key64=BASE64URL.");
+        }
+
+        if (isRead)
+        {
+            return KvRequestParser.CheckAllowed(request, KvParameterNames.ForList, "a list");
+        }
+
+        bool isBounded = request.Prefix is { Length: > 0 } || request.Start is { Length: > 0 } || request.End is not null;
+        return isBounded
+            ? KvRequestParser.CheckAllowed(request, KvParameterNames.ForDeleteRange, "the deletion of a range")
+            : new Problem(ProblemType.InvalidParameter,
+                "A DELETE of a range needs a 'prefix', 'start' or 'end' that is not empty. To delete every key, use start=%00.");
+    }
+
+    private sealed class PoolPolicy(BodyReader bodies, Action<KvRequest> giveBack) : PooledObjectPolicy<KvRequest>
+    {
+        public override KvRequest Create() => new(bodies.NewBuffer(), giveBack);
+
+        public override bool Return(KvRequest obj) => true;
+    }
+}

@@ -1,0 +1,172 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Lists a range, page by page with a cursor, or in one stream. All pages of a list show the same revision.</summary>
+internal sealed class KvLists(StoreService store, CommonHeaders common)
+{
+    /// <summary>The most bytes of keys and values on one page.</summary>
+    private const long MaxPageBytes = 4L << 20;
+
+    /// <summary>Answers <c>GET</c> and <c>HEAD</c> for a range.</summary>
+    public async ValueTask<Problem?> ListAsync(HttpContext context, KvRequest request)
+    {
+        using KvRequest ended = request;
+        IHeaderDictionary headers = context.Request.Headers;
+        if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
+        {
+            return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match apply to one key, not to a range.");
+        }
+
+        KeyRange range = request.Range;
+        ulong digest = 0;
+        ListCursor cursor = default;
+        if (!request.CountOnly)
+        {
+            digest = ListCursor.Digest(range, request.Reverse, request.KeysOnly);
+            if (request.Cursor is not null && ListCursor.TryDecode(request.Cursor, digest, out cursor) is { } badCursor)
+            {
+                return badCursor;
+            }
+        }
+
+        ReadConstraints terms = request.Terms;
+        if (request.Cursor is not null)
+        {
+            if (request.Revision is { } asked && asked != cursor.Revision)
+            {
+                return new Problem(ProblemType.InvalidCursor,
+                    $"The cursor belongs to revision {cursor.Revision}, but the request asks for {asked}. Leave 'revision' out, or keep it as it was.");
+            }
+
+            terms = terms with { Revision = cursor.Revision, Continues = true };
+        }
+
+        using ReadOutcome read = await store.ReadAsync(request.Call, terms with { ReadsKeys = true });
+        if (KvReads.TellAge(context.Response, read) is { } refused)
+        {
+            return refused;
+        }
+
+        range = request.Cursor is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, request.Reverse);
+        long revision = terms.Revision ?? read.View!.Revision;
+        bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
+        RangeCursor items = read.Reader!.Read(new RangeQuery(range)
+        {
+            // To a query, 0 means the latest. Here it is before the first write, as is 1.
+            Revision = Math.Max(revision, 1),
+            Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.MaxLimit,
+            IsDescending = request.Reverse,
+            KeysOnly = request.KeysOnly,
+        });
+        common.Apply(context.Response, read.View!.Revision);
+        if (request.CountOnly)
+        {
+            WriteCount(context.Response, revision, items.Count());
+            return null;
+        }
+
+        return SlowClientLimiter.Check(context)
+            ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
+    }
+
+    private static void WriteCount(HttpResponse response, long revision, long count)
+    {
+        ShortJson body = default;
+        body.Append("{\"revision\":"u8);
+        body.Append(revision);
+        body.Append(",\"count\":"u8);
+        body.Append(count);
+        body.Append("}"u8);
+        WholeBody.Write(response, MediaTypes.Json, body.Written);
+    }
+
+    private static void WritePageHead(PipeWriter writer, in RangeExtent page, long revision, ulong digest)
+    {
+        writer.Write("{\"revision\":"u8);
+        writer.WriteNumber(revision);
+        writer.Write(",\"count\":"u8);
+        writer.WriteNumber(page.Items);
+        writer.Write(page.More ? ",\"more\":true"u8 : ",\"more\":false"u8);
+        if (page.More)
+        {
+            writer.Write(",\"cursor\":"u8);
+            writer.WriteUtf8String(System.Text.Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()));
+        }
+
+        writer.Write(",\"items\":["u8);
+    }
+
+    private static void WriteErrorLine(PipeWriter writer, Problem problem)
+    {
+        writer.Write("{\"error\":"u8);
+        writer.Write(ProblemWriter.Format(problem, leader: null, isWrite: false));
+        writer.Write("}\n"u8);
+    }
+
+    private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
+    {
+        RangeExtent page = items.Measure(MaxPageBytes);
+        if (await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(page.LongestBytes)) is { } refused)
+        {
+            return refused;
+        }
+
+        context.Response.ContentType = MediaTypes.Json;
+        PipeWriter writer = context.Response.BodyWriter;
+        WritePageHead(writer, page, revision, digest);
+        foreach ((int i, KvItem item) in items.Items().Take(page.Items).Index())
+        {
+            writer.Write(i == 0 ? ""u8 : ","u8);
+            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
+            {
+                return null;
+            }
+        }
+
+        writer.Write("]}"u8);
+        return null;
+    }
+
+    /// <summary>Writes the whole range at one revision. If the client is so slow that a compaction takes that revision away, the last line says so.</summary>
+    private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
+    {
+        bool isHead = HttpMethods.IsHead(context.Request.Method);
+        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(items.Measure().LongestBytes)) is { } refused)
+        {
+            return refused;
+        }
+
+        context.Response.ContentType = MediaTypes.Ndjson;
+        PipeWriter writer = context.Response.BodyWriter;
+        try
+        {
+            foreach (KvItem item in isHead ? [] : items.Items())
+            {
+                if (!store.MayStillRead(request.Call, items.Query.Range))
+                {
+                    WriteErrorLine(writer, Permissions.Refuse(isKnown: true));
+                    break;
+                }
+
+                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
+                {
+                    break;
+                }
+
+                writer.Write("\n"u8);
+            }
+        }
+        catch (RevisionCompactedException lost)
+        {
+            WriteErrorLine(writer, Outcomes.Of(lost));
+        }
+
+        return null;
+    }
+}

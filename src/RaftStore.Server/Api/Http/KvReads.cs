@@ -1,0 +1,161 @@
+using System.Buffers;
+using System.Globalization;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Node;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Reads one key.</summary>
+internal sealed class KvReads(StoreService store, CommonHeaders common)
+{
+    /// <summary>How much of a value is written before it is flushed.</summary>
+    private const int SliceBytes = 64 << 10;
+
+    private const string StalenessHeader = "RaftStore-Staleness-Ms";
+
+    /// <summary>Answers <c>GET</c> and <c>HEAD</c> for a key.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<Problem?> GetAsync(HttpContext context, KvRequest request)
+    {
+        using KvRequest ended = request;
+        IHeaderDictionary headers = context.Request.Headers;
+        if (EntityTags.TryParse("If-Match", headers.IfMatch, out EntityTag match) is { } badMatch)
+        {
+            return badMatch;
+        }
+
+        if (EntityTags.TryParse("If-None-Match", headers.IfNoneMatch, out EntityTag noneMatch) is { } badNoneMatch)
+        {
+            return badNoneMatch;
+        }
+
+        using ReadOutcome read = await store.ReadAsync(request.Call, request.Terms with { ReadsKeys = true }, ResumeOn.Pump);
+        if (TellAge(context.Response, read) is { } refused)
+        {
+            return refused;
+        }
+
+        KvView view = read.View!;
+        if (Find(request, read.Reader!, match, out KvItem item, out int valueBytes) is { } absent)
+        {
+            return absent;
+        }
+
+        if (valueBytes > SliceBytes)
+        {
+            // Copying and sending takes too long for a thread that serves other sockets or runs the pump.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            if ((SlowClientLimiter.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } crowded)
+            {
+                return crowded;
+            }
+
+            read.Reader!.TryGet(request.Key, request.Revision ?? view.Revision, out item);
+        }
+
+        read.Dispose();
+        HttpResponse response = context.Response;
+        common.Apply(response, view.Revision);
+        response.Headers.ETag = EntityTags.Format(item.ModRevision);
+        if (noneMatch.IsGiven && noneMatch.Matches(item.ModRevision))
+        {
+            response.StatusCode = StatusCodes.Status304NotModified;
+            return null;
+        }
+
+        await WriteAsync(context, request, item);
+        return null;
+    }
+
+    /// <summary>Sets the header that says how old a stale read may be.</summary>
+    /// <returns>Why the read is refused, or null.</returns>
+    public static Problem? TellAge(HttpResponse response, in ReadOutcome read)
+    {
+        if (read.StalenessMs >= 0)
+        {
+            response.Headers[StalenessHeader] = read.StalenessMs == ReadOutcome.UnknownAge
+                ? "unknown" : read.StalenessMs.ToString(CultureInfo.InvariantCulture);
+        }
+
+        return read.Problem;
+    }
+
+    /// <summary>Looks up the key. A long value is left out.</summary>
+    /// <returns>The error to answer with, or null if <paramref name="item"/> is the answer.</returns>
+    private static Problem? Find(KvRequest request, KvReader reader, EntityTag match, out KvItem item, out int valueBytes)
+    {
+        KvView view = reader.View;
+        long revision = request.Revision ?? view.Revision;
+        bool exists = reader.TryGet(request.Key, revision, SliceBytes, out item, out valueBytes);
+        if (match.IsGiven && !match.Matches(item.ModRevision))
+        {
+            return new Problem(ProblemType.ConditionFailed, exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist.")
+            {
+                CurrentRevision = item.ModRevision,
+                StoreRevision = view.Revision,
+            };
+        }
+
+        if (!exists)
+        {
+            return new Problem(ProblemType.KeyNotFound, $"The key does not exist at revision {revision}.")
+            {
+                StoreRevision = view.Revision,
+                DeletedRevision = reader.DeletedRevision(request.Key, revision),
+            };
+        }
+
+        return null;
+    }
+
+    private static async ValueTask WriteAsync(HttpContext context, KvRequest request, KvItem item)
+    {
+        HttpResponse response = context.Response;
+        IHeaderDictionary headers = response.Headers;
+        headers["RaftStore-Create-Revision"] = item.CreateRevision.ToString(CultureInfo.InvariantCulture);
+        headers["RaftStore-Mod-Revision"] = item.ModRevision.ToString(CultureInfo.InvariantCulture);
+        headers["RaftStore-Version"] = item.Version.ToString(CultureInfo.InvariantCulture);
+        if (item.Lease != 0)
+        {
+            headers["RaftStore-Lease"] = item.Lease.ToString(CultureInfo.InvariantCulture);
+        }
+
+        if (MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Json))
+        {
+            response.ContentType = MediaTypes.Json;
+            await response.BodyWriter.WriteItemAsync(item, keysOnly: false, request.Utf8);
+            return;
+        }
+
+        response.ContentType = "application/octet-stream";
+        response.ContentLength = item.Value.Length;
+        if (HttpMethods.IsHead(context.Request.Method))
+        {
+            return;
+        }
+
+        PipeWriter writer = response.BodyWriter;
+        if (item.Value.Length <= SliceBytes)
+        {
+            writer.Write(item.Value.Span);
+            return;
+        }
+
+        // If the answer is not chunked, the server does not send what is written after the last flush: flush everything.
+        for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty;)
+        {
+            int length = Math.Min(rest.Length, SliceBytes);
+            writer.Write(rest.Span[..length]);
+            rest = rest[length..];
+            if ((await writer.FlushAsync()).IsCompleted)
+            {
+                return;
+            }
+        }
+    }
+}

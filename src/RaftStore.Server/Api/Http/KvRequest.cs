@@ -1,0 +1,147 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>A parsed key-value request. It comes from a pool. The code that writes the answer disposes of it, which returns it there; keep nothing from it
+/// after that.</summary>
+internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = null) : IDisposable
+{
+    /// <summary>The longest page of a list, and its default.</summary>
+    public const int MaxLimit = 1000;
+
+    /// <summary>Room for most keys. Thousands of requests may be waiting for their bodies, and each holds this much.</summary>
+    private const int ShortKeyBytes = 256;
+
+    private byte[] _key = new byte[ShortKeyBytes];
+    private int _keyLength;
+
+    /// <summary>The request as it came from its route.</summary>
+    public ApiRequest Received { get; set; }
+
+    /// <summary>Who sent the request.</summary>
+    public ServiceCall Call => Received.Call;
+
+    /// <summary>The parameters in the query.</summary>
+    public KvParameters Given { get; set; }
+
+    /// <summary>True if the request is for one key.</summary>
+    public bool HasKey => _keyLength > 0;
+
+    /// <summary>The key; empty if the request is for a range.</summary>
+    public ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
+
+    /// <summary><c>prefix</c>, or null.</summary>
+    public byte[]? Prefix { get; set; }
+
+    /// <summary><c>start</c>, or null.</summary>
+    public byte[]? Start { get; set; }
+
+    /// <summary><c>end</c>, or null.</summary>
+    public byte[]? End { get; set; }
+
+    /// <summary><c>limit</c>; 0 if not given.</summary>
+    public int Limit { get; set; }
+
+    /// <summary><c>cursor</c>, or null.</summary>
+    public string? Cursor { get; set; }
+
+    /// <summary><c>reverse</c>.</summary>
+    public bool Reverse { get; set; }
+
+    /// <summary><c>keys_only</c>.</summary>
+    public bool KeysOnly { get; set; }
+
+    /// <summary><c>count_only</c>.</summary>
+    public bool CountOnly { get; set; }
+
+    /// <summary><c>encoding=utf8</c>.</summary>
+    public bool Utf8 { get; set; }
+
+    /// <summary><c>consistency=stale</c>.</summary>
+    public bool Stale { get; set; }
+
+    /// <summary><c>min_revision</c>: the read waits until this node has reached it; 0 if not given.</summary>
+    public long MinRevision { get; set; }
+
+    /// <summary><c>revision</c>; null to read the latest.</summary>
+    public long? Revision { get; set; }
+
+    /// <summary><c>max_staleness</c> in milliseconds; null if not given.</summary>
+    public long? MaxStalenessMs { get; set; }
+
+    /// <summary><c>prev</c>.</summary>
+    public bool WantsPrevious { get; set; }
+
+    /// <summary><c>ttl</c> or <c>lease</c>: the key's lease.</summary>
+    public PutLease Lease { get; set; }
+
+    /// <summary><c>from_revision</c>; null if not given.</summary>
+    public long? FromRevision { get; set; }
+
+    /// <summary><c>filter</c>: <c>put</c> or <c>delete</c>; null for both.</summary>
+    public string? Filter { get; set; }
+
+    /// <summary><c>progress</c> in milliseconds; null if not given.</summary>
+    public long? ProgressMs { get; set; }
+
+    /// <summary>How recent a read must be, and of which revision.</summary>
+    public ReadConstraints Terms => new(Stale, MinRevision, MaxStalenessMs, Revision);
+
+    /// <summary>The value of a put, with room for the rest of the command in front.</summary>
+    public BodyBuffer Value => body;
+
+    /// <summary>The range, for a request without a key.</summary>
+    public KeyRange Range => Prefix is { Length: > 0 } prefix
+        ? KeyRange.Prefix(prefix) : new KeyRange(Start ?? [], End is null ? null : (ReadOnlyMemory<byte>?)End);
+
+    /// <summary>Returns a buffer to decode the key into. <see cref="SetKeyLength"/> sets the key's length.</summary>
+    /// <param name="encodedLength">The length of the encoded key. Decoding never makes it longer.</param>
+    public Span<byte> KeyBuffer(int encodedLength)
+    {
+        if (encodedLength > _key.Length)
+        {
+            _key = new byte[Math.Min(encodedLength, KvCommand.MaxKeyBytes)];
+        }
+
+        return _key;
+    }
+
+    /// <summary>Sets how many bytes of the buffer are the key.</summary>
+    public void SetKeyLength(int length) => _keyLength = length;
+
+    /// <summary>Clears everything, and returns it to its pool.</summary>
+    public void Dispose()
+    {
+        Reset();
+        giveBack?.Invoke(this);
+    }
+
+    /// <summary>Clears everything for the next request.</summary>
+    public void Reset()
+    {
+        Value.Dispose();
+        (_key, _keyLength) = (_key.Length > ShortKeyBytes ? new byte[ShortKeyBytes] : _key, 0);
+        Received = default;
+        Given = KvParameters.None;
+        Prefix = null;
+        Start = null;
+        End = null;
+        Limit = 0;
+        Cursor = null;
+        Reverse = false;
+        KeysOnly = false;
+        CountOnly = false;
+        Utf8 = false;
+        Stale = false;
+        MinRevision = 0;
+        Revision = null;
+        MaxStalenessMs = null;
+        WantsPrevious = false;
+        Lease = PutLease.None;
+        FromRevision = null;
+        Filter = null;
+        ProgressMs = null;
+    }
+}

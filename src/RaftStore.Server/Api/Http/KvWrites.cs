@@ -1,0 +1,136 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+using RaftStore.Kv.Commands;
+using RaftStore.Node;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Writes and deletes keys. A value is copied once, from the socket's buffer into the command for the node.</summary>
+internal sealed class KvWrites(StoreService store, BodyReader bodies, CommonHeaders common)
+{
+    /// <summary>Answers <c>PUT</c> for a key.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<Problem?> PutAsync(HttpContext context, KvRequest request)
+    {
+        using KvRequest ended = request;
+        if (EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) is { } badCondition)
+        {
+            return badCondition;
+        }
+
+        if (await ReadValueAsync(context, request) is { } badBody)
+        {
+            return badBody;
+        }
+
+        ChangeOutcome outcome = await store.WriteAsync(
+            request.Call, new PutInPlace(request.Value.WithRoom, request.Key, condition, request.WantsPrevious, request.Lease), PlaceFor(request));
+        if (outcome.Problem is { } refused)
+        {
+            return refused;
+        }
+
+        common.Apply(context.Response, outcome.Result.Revision);
+        await WriteAnswerAsync(context.Response, outcome.Result, request, isPut: true);
+        return null;
+    }
+
+    /// <summary>Answers <c>DELETE</c> for a key.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<Problem?> DeleteAsync(HttpContext context, KvRequest request)
+    {
+        using KvRequest ended = request;
+        if (EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) is { } badCondition)
+        {
+            return badCondition;
+        }
+
+        ChangeOutcome outcome = await store.WriteAsync(
+            request.Call, new DeleteCommand(request.Key, condition, request.WantsPrevious), PlaceFor(request));
+        if (outcome.Problem is { } refused)
+        {
+            return refused;
+        }
+
+        common.Apply(context.Response, outcome.Result.Revision);
+        await WriteAnswerAsync(context.Response, outcome.Result, request, isPut: false);
+        return null;
+    }
+
+    /// <summary>Answers <c>DELETE</c> for a range.</summary>
+    public async ValueTask<Problem?> DeleteRangeAsync(HttpContext context, KvRequest request)
+    {
+        using KvRequest ended = request;
+        IHeaderDictionary headers = context.Request.Headers;
+        if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
+        {
+            return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match apply to one key, not to a range.");
+        }
+
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new DeleteRangeCommand(request.Range));
+        if (outcome.Problem is { } refused)
+        {
+            return refused;
+        }
+
+        common.Apply(context.Response, outcome.Result.Revision);
+        await WriteAnswerAsync(context.Response, outcome.Result, request, isPut: false);
+        return null;
+    }
+
+    /// <summary>An answer with the previous value may be long, so it is written on the thread pool.</summary>
+    private static ResumeOn PlaceFor(KvRequest request) => request.WantsPrevious ? ResumeOn.ThreadPool : ResumeOn.Pump;
+
+    private ValueTask<Problem?> ReadValueAsync(HttpContext context, KvRequest request)
+        => context.Request.Headers.ContentEncoding is { Count: > 0 } coding && !string.Equals(coding.ToString(), "identity", StringComparison.OrdinalIgnoreCase)
+            ? ValueTask.FromResult<Problem?>(new Problem(ProblemType.UnsupportedMediaType,
+                $"The store does not record the Content-Encoding {coding}. Send the value without an encoding."))
+            : bodies.ReadAsync(context, request.Received.Route, request.Value, roomBytes: PutCommand.RoomBytes(request.Key.Length, request.Lease));
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private static async ValueTask WriteAnswerAsync(HttpResponse response, KvResult result, KvRequest request, bool isPut)
+    {
+        response.ContentType = MediaTypes.Json;
+        if (!request.WantsPrevious)
+        {
+            WriteShort(response, result, isPut);
+            return;
+        }
+
+        PipeWriter writer = response.BodyWriter;
+        WriteNumbers(writer, result, isPut);
+        writer.Write(",\"prev\":"u8);
+        if (result.Previous is not { } previous)
+        {
+            writer.Write("null"u8);
+        }
+        else if (!await writer.WriteItemAsync(previous, keysOnly: false, request.Utf8))
+        {
+            return;
+        }
+
+        writer.Write("}"u8);
+    }
+
+    private static void WriteShort(HttpResponse response, in KvResult result, bool isPut)
+    {
+        ShortJson body = default;
+        body.Append("{\"revision\":"u8);
+        body.Append(result.Revision);
+        body.Append(isPut ? ",\"version\":"u8 : ",\"deleted\":"u8);
+        body.Append(isPut ? result.Version : result.Deleted);
+        body.Append("}"u8);
+        response.ContentLength = body.Written.Length;
+        response.BodyWriter.Write(body.Written);
+    }
+
+    private static void WriteNumbers(PipeWriter writer, in KvResult result, bool isPut)
+    {
+        writer.Write("{\"revision\":"u8);
+        writer.WriteNumber(result.Revision);
+        writer.Write(isPut ? ",\"version\":"u8 : ",\"deleted\":"u8);
+        writer.WriteNumber(isPut ? result.Version : result.Deleted);
+    }
+}

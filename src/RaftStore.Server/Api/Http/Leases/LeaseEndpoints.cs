@@ -1,0 +1,253 @@
+using System.Buffers;
+using System.Globalization;
+using System.IO.Pipelines;
+using System.Text.Json;
+using System.Text.Unicode;
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Service;
+using RaftStore.Server.Settings;
+
+namespace RaftStore.Server.Api.Http.Leases;
+
+/// <summary><c>/v1/leases</c>: grants, shows, renews and revokes leases.</summary>
+internal sealed class LeaseEndpoints(StoreService store, BodyReader bodies, CommonHeaders common)
+{
+    private const string Prefix = "/v1/leases/";
+
+    /// <summary>Answers a request for <c>/v1/leases</c>.</summary>
+    public ValueTask<Problem?> HandleAllAsync(HttpContext context, ApiRequest request)
+        => HttpMethods.IsPost(context.Request.Method) ? GrantAsync(context, request) : ListAsync(context, request);
+
+    /// <summary>Answers a request for <c>/v1/leases/LEASE</c>.</summary>
+    public ValueTask<Problem?> HandleOneAsync(HttpContext context, ApiRequest request)
+        => HttpMethods.IsDelete(context.Request.Method) ? RevokeAsync(context, request) : GetAsync(context, request);
+
+    /// <summary>Answers <c>POST /v1/leases/LEASE/keepalive</c>.</summary>
+    public async ValueTask<Problem?> KeepAliveAsync(HttpContext context, ApiRequest request)
+    {
+        if ((ParseId(request.Target, out long id) ?? QueryReader.ParseFlag(request.Target, known: null, out _)) is { } malformed)
+        {
+            return malformed;
+        }
+
+        ChangeOutcome outcome = await store.RenewLeaseAsync(request.Call, id);
+        return outcome.Problem ?? WriteTerms(context, outcome.Result);
+    }
+
+    /// <summary>Answers <c>POST /v1/sessions</c>. A session is a lease that lives as long as results are remembered.</summary>
+    public async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
+    {
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
+        {
+            return malformed;
+        }
+
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, IdempotentCommand.RememberedMs, IsSession: true));
+        return outcome.Problem ?? WriteTerms(context, outcome.Result);
+    }
+
+    private static Problem NotFound(string id) => new(ProblemType.LeaseNotFound, $"There is no lease {id}. It may have ended.");
+
+    private static Problem? ParseId(RequestTarget target, out long id)
+    {
+        string text = target.Path[Prefix.Length..].ToString().Split('/')[0];
+        return long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0
+            ? null : new Problem(ProblemType.LeaseNotFound, $"There is no lease '{text}': an id is a whole number other than 0.");
+    }
+
+    private static void WriteLease(PipeWriter writer, KvView view, KvLease lease)
+    {
+        writer.Write("{\"id\":\""u8);
+        writer.WriteNumber(lease.Id);
+        writer.Write("\",\"ttl\":\""u8);
+        writer.Write(Ascii(Quantities.FormatDuration(lease.TtlMs)));
+        writer.Write("\",\"remaining\":\""u8);
+        writer.Write(Ascii(Quantities.FormatDuration(Math.Max(0, view.Table<LeasesView>().EndOf(lease) - view.ClusterTimeMs))));
+        writer.Write("\""u8);
+    }
+
+    private static byte[] Ascii(string text) => System.Text.Encoding.ASCII.GetBytes(text);
+
+    /// <summary>Writes the lease's keys, as plain strings only if all of them are valid UTF-8.</summary>
+    private static async ValueTask WriteKeysAsync(PipeWriter writer, KvLease lease, bool utf8)
+    {
+        bool plain = utf8 && lease.Keys.All(key => Utf8.IsValid(key));
+        writer.Write(!utf8 ? ",\"keys\":["u8 : plain ? ",\"encoding\":\"utf8\",\"keys\":["u8 : ",\"encoding\":\"base64\",\"keys\":["u8);
+        bool isFirst = true;
+        foreach (byte[] key in lease.Keys)
+        {
+            writer.Write(isFirst ? ""u8 : ","u8);
+            isFirst = false;
+            if (plain)
+            {
+                writer.WriteUtf8String(key);
+            }
+            else
+            {
+                writer.WriteBase64String(key);
+            }
+
+            if (!await writer.SendAsync())
+            {
+                return;
+            }
+        }
+
+        writer.Write("]"u8);
+    }
+
+    private async ValueTask<Problem?> GrantAsync(HttpContext context, ApiRequest request)
+    {
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
+        {
+            return malformed;
+        }
+
+        using BodyBuffer body = bodies.NewBuffer();
+        long ttlMs = 0;
+        long id = 0;
+        Problem? refused = await bodies.ReadJsonAsync(context, request.Route, body)
+            ?? JsonBody.ReadObject(body.Bytes, maxDepth: 2, property => Take(property, ref ttlMs, ref id))
+            ?? (ttlMs > 0 ? null : new Problem(ProblemType.InvalidRequest, "'ttl' is missing: how long the lease lives after each renewal, such as \"30s\"."));
+        if (refused is not null)
+        {
+            return refused;
+        }
+
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(id, ttlMs));
+        return outcome.Problem ?? WriteTerms(context, outcome.Result);
+    }
+
+    private static Problem? Take(JsonProperty property, ref long ttlMs, ref long id)
+    {
+        string? text = property.Value.ValueKind == JsonValueKind.String ? property.Value.GetString() : null;
+        switch (property.Name)
+        {
+            case "ttl":
+                return Quantities.TryParseDuration(text, out ttlMs) && KvLease.IsTtl(ttlMs) ? null : TimeToLive.Invalid("ttl", ProblemType.InvalidRequest);
+            case "id":
+                return long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0
+                    ? null : new Problem(ProblemType.InvalidRequest, "'id' must be a whole number other than 0, as a string. Leave it out to get a free one.");
+            default:
+                return new Problem(ProblemType.InvalidRequest, $"'{property.Name}' is not a field of a lease. Use \"ttl\" and, if you want, \"id\".");
+        }
+    }
+
+    private async ValueTask<Problem?> RevokeAsync(HttpContext context, ApiRequest request)
+    {
+        if ((ParseId(request.Target, out long id) ?? QueryReader.ParseFlag(request.Target, known: null, out _)) is { } malformed)
+        {
+            return malformed;
+        }
+
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new RevokeLeaseCommand(id));
+        if (outcome.Problem is { } refused)
+        {
+            return refused;
+        }
+
+        common.Apply(context.Response, outcome.Result.Revision);
+        WholeBody.WriteJson(context.Response, json =>
+        {
+            json.WriteNumber("revision"u8, outcome.Result.Revision);
+            json.WriteNumber("deleted"u8, outcome.Result.Deleted);
+        });
+        return null;
+    }
+
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    {
+        LeaseQuery query = default;
+        if ((ParseId(request.Target, out long id) ?? LeaseQuery.Parse(request.Target, isOne: true, out query)) is { } malformed)
+        {
+            return malformed;
+        }
+
+        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
+        if (KvReads.TellAge(context.Response, read) is { } refused)
+        {
+            return refused;
+        }
+
+        KvView view = read.View!;
+        if (view.Table<LeasesView>().Find(id) is not { } lease)
+        {
+            return NotFound(id.ToString(CultureInfo.InvariantCulture));
+        }
+
+        if (query.WantsKeys)
+        {
+            lease.DemandKeys(view);
+        }
+
+        PipeWriter writer = Begin(context.Response, view);
+        WriteLease(writer, view, lease);
+        if (query.WantsKeys)
+        {
+            await WriteKeysAsync(writer, lease, query.Utf8);
+        }
+
+        writer.Write("}"u8);
+        return null;
+    }
+
+    private async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
+    {
+        if (LeaseQuery.Parse(request.Target, isOne: false, out LeaseQuery query) is { } malformed)
+        {
+            return malformed;
+        }
+
+        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
+        if (KvReads.TellAge(context.Response, read) is { } refused)
+        {
+            return refused;
+        }
+
+        if (SlowClientLimiter.Check(context) is { } crowded)
+        {
+            return crowded;
+        }
+
+        KvView view = read.View!;
+        PipeWriter writer = Begin(context.Response, view);
+        writer.Write("{\"leases\":["u8);
+        bool isFirst = true;
+        foreach (KvLease lease in view.Table<LeasesView>().All)
+        {
+            writer.Write(isFirst ? ""u8 : ","u8);
+            isFirst = false;
+            WriteLease(writer, view, lease);
+            writer.Write("}"u8);
+            if (!await writer.SendAsync())
+            {
+                return null;
+            }
+        }
+
+        writer.Write("]}"u8);
+        return null;
+    }
+
+    private PipeWriter Begin(HttpResponse response, KvView view)
+    {
+        common.Apply(response, view.Revision);
+        response.ContentType = MediaTypes.Json;
+        return response.BodyWriter;
+    }
+
+    private Problem? WriteTerms(HttpContext context, KvResult result)
+    {
+        LeaseTerms lease = result.Lease!.Value;
+        common.Apply(context.Response, result.Revision);
+        WholeBody.WriteJson(context.Response, json =>
+        {
+            json.WriteString("id"u8, lease.Id.ToString(CultureInfo.InvariantCulture));
+            json.WriteString("ttl"u8, Quantities.FormatDuration(lease.TtlMs));
+        });
+        return null;
+    }
+}

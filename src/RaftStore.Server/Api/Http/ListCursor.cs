@@ -1,0 +1,119 @@
+using System.Buffers.Binary;
+using System.Buffers.Text;
+using System.IO.Hashing;
+using System.Security.Cryptography;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Raft.Log;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Where a list continues. To clients it is an opaque text.</summary>
+/// <remarks>
+/// Little-endian, base64url over all of it:
+/// <code>
+///  0  u8   version, 1
+///  1  i64  revision of the list's first page
+///  9  u64  digest of the query that the cursor belongs to
+/// 17  the last key given out; of a longer one than 4,096 bytes only those, and its XXH128, so that the cursor fits into a URL
+///  n  u32  CRC-32C of everything before it
+/// </code>
+/// The checksum catches accidents only: a client that forges a cursor reads nothing that it could not read anyway.
+/// </remarks>
+internal readonly record struct ListCursor(long Revision, ulong QueryDigest, ReadOnlyMemory<byte> LastKey)
+{
+    private const byte Version = 1;
+    private const int HeadBytes = 17;
+    private const int ChecksumBytes = 4;
+    private const int WholeKeyBytes = 4096;
+    private const int MaxKeyBytes = WholeKeyBytes + 16;
+    private const int MaxTextLength = (HeadBytes + MaxKeyBytes + ChecksumBytes + 2) / 3 * 4;
+
+    /// <summary>A digest of the query that a cursor belongs to: range, direction, and whether values are included.</summary>
+    public static ulong Digest(KeyRange range, bool reverse, bool keysOnly)
+    {
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        Span<byte> head = stackalloc byte[6];
+        head[0] = reverse ? (byte)1 : (byte)0;
+        head[0] |= keysOnly ? (byte)2 : (byte)0;
+        head[0] |= range.End is null ? (byte)4 : (byte)0;
+        head[1] = Version;
+        BinaryPrimitives.WriteInt32LittleEndian(head[2..], range.Start.Length);
+        hash.AppendData(head);
+        hash.AppendData(range.Start.Span);
+        hash.AppendData(range.End.GetValueOrDefault().Span);
+        Span<byte> digest = stackalloc byte[SHA256.HashSizeInBytes];
+        hash.GetHashAndReset(digest);
+        return BinaryPrimitives.ReadUInt64LittleEndian(digest);
+    }
+
+    /// <summary>Writes the cursor as text.</summary>
+    public string Encode()
+    {
+        ReadOnlySpan<byte> key = Shorten(LastKey.Span);
+        byte[] bytes = new byte[HeadBytes + key.Length + ChecksumBytes];
+        bytes[0] = Version;
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), Revision);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(9), QueryDigest);
+        key.CopyTo(bytes.AsSpan(HeadBytes));
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(bytes.Length - ChecksumBytes), Crc32C.Compute(bytes.AsSpan(0, bytes.Length - ChecksumBytes)));
+        return Base64Url.EncodeToString(bytes);
+    }
+
+    /// <summary>Reads a cursor and checks that it belongs to the query with that digest.</summary>
+    /// <returns>Null if it does.</returns>
+    public static Problem? TryDecode(string text, ulong queryDigest, out ListCursor cursor)
+    {
+        cursor = default;
+        byte[] bytes = new byte[HeadBytes + MaxKeyBytes + ChecksumBytes];
+        if (text.Length > MaxTextLength
+            || KeyCodec.DecodeBase64(text, bytes, out int length) != KeyDecoding.Done
+            || length <= HeadBytes + ChecksumBytes
+            || bytes[0] != Version
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(length - ChecksumBytes)) != Crc32C.Compute(bytes.AsSpan(0, length - ChecksumBytes)))
+        {
+            return new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Use it exactly as the last page gave it, or start again without it.");
+        }
+
+        cursor = new ListCursor(
+            BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(1)),
+            BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(9)),
+            bytes.AsMemory(HeadBytes, length - HeadBytes - ChecksumBytes));
+        return cursor.QueryDigest == queryDigest && cursor.Revision >= 0
+            ? null
+            : new Problem(ProblemType.InvalidCursor,
+                "The cursor belongs to another query. Keep bounds, reverse and keys_only as they were, or start again without it.");
+    }
+
+    /// <summary>This cursor with the whole of its last key.</summary>
+    /// <param name="range">The keys of the list.</param>
+    public ListCursor Resolve(KvReader reader, KeyRange range)
+    {
+        if (LastKey.Length <= WholeKeyBytes)
+        {
+            return this;
+        }
+
+        (ReadOnlyMemory<byte> shortened, KeyRange alike) = (LastKey, KeyRange.Prefix(LastKey[..WholeKeyBytes]));
+        IEnumerable<KvItem> items = reader.Read(new RangeQuery(range.Contains(alike) ? alike : range) { Revision = Revision, KeysOnly = true }).Items();
+        return this with { LastKey = items.Select(item => item.Key).FirstOrDefault(key => Shorten(key.Span).SequenceEqual(shortened.Span), shortened) };
+    }
+
+    /// <summary>The part of the range after the cursor.</summary>
+    public KeyRange Rest(KeyRange range, bool reverse)
+    {
+        if (reverse)
+        {
+            return range with { End = LastKey };
+        }
+
+        // The next key in byte order is the same key with a zero byte appended.
+        byte[] next = new byte[LastKey.Length + 1];
+        LastKey.Span.CopyTo(next);
+        return range with { Start = next };
+    }
+
+    private static ReadOnlySpan<byte> Shorten(ReadOnlySpan<byte> key)
+        => key.Length <= WholeKeyBytes ? key : (byte[])[.. key[..WholeKeyBytes], .. XxHash128.Hash(key)];
+}

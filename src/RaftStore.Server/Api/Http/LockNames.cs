@@ -1,0 +1,19 @@
+using System.Text;
+using System.Text.Unicode;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Locks' names, percent-encoded in a path or a header.</summary>
+internal static class LockNames
+{
+    /// <summary>Decodes a name.</summary>
+    /// <returns>False if it is none.</returns>
+    public static bool TryDecode(ReadOnlySpan<char> text, out string name)
+    {
+        byte[] bytes = new byte[LockClaim.MaxTextBytes];
+        name = KeyCodec.DecodePercent(text, plusIsSpace: false, bytes, out int length) == KeyDecoding.Done && Utf8.IsValid(bytes.AsSpan(0, length))
+            ? Encoding.UTF8.GetString(bytes, 0, length) : "";
+        return LockClaim.IsName(name);
+    }
+}

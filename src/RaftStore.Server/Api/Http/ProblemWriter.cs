@@ -1,0 +1,93 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text.Json;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Writes error answers as <c>application/problem+json</c> (RFC 9457). For a write, <c>outcome</c> says whether it was applied.</summary>
+internal static class ProblemWriter
+{
+    private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new(["Bearer realm=\"raftstore\"", "Basic realm=\"raftstore\""]);
+
+    /// <summary>Keeps quotation marks in messages readable.</summary>
+    public static readonly JsonWriterOptions Options = new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    /// <summary>Writes the whole answer.</summary>
+    /// <param name="leader">The leader's name, if known.</param>
+    public static void Write(HttpContext context, Problem problem, string? leader)
+    {
+        HttpResponse response = context.Response;
+        if (GuardHeaders.IsRepeatable(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
+        {
+            // This try did not reach the log, which knows whether an earlier one with the same key was applied.
+            problem = problem with { IsOutcomeUnknown = true };
+        }
+
+        byte[] body = Format(problem, leader, IsWrite(context.Request.Method));
+        response.StatusCode = problem.Type.Status;
+        response.ContentType = "application/problem+json";
+        response.ContentLength = body.Length;
+        if (problem.Allow is not null)
+        {
+            response.Headers.Allow = problem.Allow;
+        }
+
+        if (problem.Type.Status is 429 or 503)
+        {
+            response.Headers.RetryAfter = problem.RetryAfterSeconds.ToString(CultureInfo.InvariantCulture);
+        }
+
+        if (problem.Type == ProblemType.Unauthenticated)
+        {
+            response.Headers.WWWAuthenticate = Challenges;
+        }
+
+        if (problem.CurrentRevision >= 0)
+        {
+            response.Headers.ETag = EntityTags.Format(problem.CurrentRevision);
+        }
+
+        if (problem.DeletedRevision > 0)
+        {
+            response.Headers["RaftStore-Deleted-Revision"] = problem.DeletedRevision.ToString(CultureInfo.InvariantCulture);
+        }
+
+        response.BodyWriter.Write(body);
+    }
+
+    /// <summary>Formats the body.</summary>
+    /// <param name="isWrite">True to include the outcome of the write.</param>
+    public static byte[] Format(Problem problem, string? leader, bool isWrite)
+    {
+        ArrayBufferWriter<byte> buffer = new(256);
+        using Utf8JsonWriter json = new(buffer, Options);
+        json.WriteStartObject();
+        json.WriteString("type"u8, ProblemType.UrnPrefix + problem.Type.Name);
+        json.WriteString("title"u8, problem.Type.Title);
+        json.WriteNumber("status"u8, problem.Type.Status);
+        json.WriteString("detail"u8, problem.Detail);
+        if (leader is not null)
+        {
+            json.WriteString("leader"u8, leader);
+        }
+
+        if (isWrite)
+        {
+            json.WriteString("outcome"u8, problem.IsOutcomeUnknown || problem.Type.LeavesOutcomeUnknown ? "unknown"u8 : "not-applied"u8);
+        }
+
+        if (problem.Owner is not null)
+        {
+            json.WriteString("owner"u8, problem.Owner);
+        }
+
+        json.WriteEndObject();
+        json.Flush();
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    /// <summary>True for every method that HTTP does not call safe.</summary>
+    public static bool IsWrite(string method) => !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method) && !HttpMethods.IsOptions(method)
+        && !HttpMethods.IsTrace(method);
+}

@@ -1,0 +1,90 @@
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Reads the parameters of a raw query in order, without copying: <c>name=value&amp;name&amp;name=</c>.</summary>
+internal ref struct QueryReader(ReadOnlySpan<char> query)
+{
+    private ReadOnlySpan<char> _rest = query;
+
+    /// <summary>The parameter's name, not decoded.</summary>
+    public ReadOnlySpan<char> Name { get; private set; }
+
+    /// <summary>Its value, not decoded; empty if there is none.</summary>
+    public ReadOnlySpan<char> Value { get; private set; }
+
+    /// <summary>False for <c>name</c> alone, true for <c>name=</c>.</summary>
+    public bool HasValue { get; private set; }
+
+    /// <summary>Reads a query that may have one flag and nothing else.</summary>
+    /// <param name="known">The flag; null if the query must be empty.</param>
+    /// <returns>What is wrong with it, or null.</returns>
+    public static Problem? ParseFlag(RequestTarget target, string? known, out bool isSet)
+    {
+        isSet = false;
+        QueryReader query = new(target.Query);
+        while (query.Next())
+        {
+            if (known is null || !query.Name.SequenceEqual(known))
+            {
+                return KvParameterNames.Unknown(query.Name);
+            }
+
+            isSet = !query.HasValue || query.Value is "true";
+            if (!isSet && query.Value is not "false")
+            {
+                return new Problem(ProblemType.InvalidParameter, $"'{known}' must be true or false.");
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Moves to the next parameter. Skips empty ones (<c>&amp;&amp;</c>), and the one that <see cref="LeaderRedirect"/>
+    /// reads for all routes.</summary>
+    public bool Next()
+    {
+        bool found = Move();
+        while (found && Name is LeaderRedirect.Parameter)
+        {
+            found = Move();
+        }
+
+        return found;
+    }
+
+    /// <summary>Moves to the next parameter with that name.</summary>
+    /// <returns>False if there is none.</returns>
+    public bool Seek(ReadOnlySpan<char> name)
+    {
+        bool found = Move();
+        while (found && !Name.SequenceEqual(name))
+        {
+            found = Move();
+        }
+
+        return found;
+    }
+
+    private bool Move()
+    {
+        while (!_rest.IsEmpty)
+        {
+            int end = _rest.IndexOf('&');
+            ReadOnlySpan<char> parameter = end < 0 ? _rest : _rest[..end];
+            _rest = end < 0 ? default : _rest[(end + 1)..];
+            if (parameter.IsEmpty)
+            {
+                continue;
+            }
+
+            int equals = parameter.IndexOf('=');
+            HasValue = equals >= 0;
+            Name = HasValue ? parameter[..equals] : parameter;
+            Value = HasValue ? parameter[(equals + 1)..] : default;
+            return true;
+        }
+
+        return false;
+    }
+}

@@ -1,0 +1,201 @@
+using System.Net;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Limits the memory of bodies that have arrived only in part. A body that stops arriving is aborted. If memory is short, the body that has stalled
+/// longest is aborted to make room for a new one, so that no client can hold memory by never finishing.</summary>
+/// <remarks>Kestrel's minimum rate is not enough: it is an average since the request began, so a client that sends a megabyte at once, except for
+/// its last bytes, may then stall for a quarter of an hour.</remarks>
+internal sealed class RequestBodyBudget : IDisposable
+{
+    /// <summary>How many bytes must arrive to count as progress.</summary>
+    public const int StepBytes = 4 << 10;
+
+    /// <summary>How often a new body waits for memory before it is refused: less than a second in all.</summary>
+    public const int MaxChances = 3;
+
+    /// <summary>A body without progress for this long is aborted. At 10 kB/s there is progress more than twice a second.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    /// <summary>The same while others are waiting for memory.</summary>
+    private static readonly TimeSpan PatienceWhileShort = TimeSpan.FromMilliseconds(200);
+
+    private readonly long _maxBytes;
+    private readonly TimeProvider _time;
+    private readonly Func<bool> _isShortOfMemory;
+    private readonly ITimer _timer;
+    private readonly Lock _gate = new();
+
+    /// <summary>Ordered by their last progress, oldest first.</summary>
+    private readonly LinkedList<ArrivingBody> _bodies = new();
+
+    private readonly Dictionary<IPAddress, long> _bytesByClient = [];
+    private long _bytes;
+
+    /// <summary>Starts watching for stalled bodies.</summary>
+    /// <param name="maxBytes">The most memory that all bodies may hold together.</param>
+    /// <param name="isShortOfMemory">True while no further body may begin to arrive in pieces.</param>
+    public RequestBodyBudget(long maxBytes, TimeProvider time, Func<bool> isShortOfMemory)
+    {
+        _maxBytes = maxBytes;
+        _time = time;
+        _isShortOfMemory = isShortOfMemory;
+        _timer = time.CreateTimer(_ => GiveUpWhatStandsStill(), state: null, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
+    }
+
+    /// <summary>Bytes held now.</summary>
+    public long Bytes
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _bytes;
+            }
+        }
+    }
+
+    /// <summary>The limit for a machine or container with this much memory: a sixteenth of it, 64 MiB at most, but always enough for one body of the
+    /// maximum length.</summary>
+    public static long BytesMaxFor(long memoryBytes) => Math.Max(Kv.KvCommand.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
+
+    /// <inheritdoc/>
+    public void Dispose() => _timer.Dispose();
+
+    /// <summary>Completes when a body that makes no progress now may be aborted to make room for another one.</summary>
+    public Task NextChanceAsync() => Task.Delay(PatienceWhileShort, _time);
+
+    /// <summary>Reserves memory for more of a body, if necessary by aborting another one.</summary>
+    /// <returns>False if there is no memory now, or this body itself was aborted.</returns>
+    public bool TryReserve(ArrivingBody body, int bytes)
+    {
+        if (body.Place.List is null && body.GivenUp is null && _isShortOfMemory())
+        {
+            body.GivenUp = new Problem(
+                ProblemType.Overloaded, "This node is short of memory, so it takes no long values. Ask another node, or try again later.");
+            return false;
+        }
+
+        lock (_gate)
+        {
+            while (_bytes + bytes > _maxBytes && body.GivenUp is null)
+            {
+                if (FindWhoMakesWay(body, bytes) is not { } other)
+                {
+                    return false;
+                }
+
+                GiveUp(other, ProblemType.Overloaded, "Too many long values are arriving at once, and this one is among the slowest. Try again later.");
+            }
+
+            if (body.GivenUp is not null)
+            {
+                return false;
+            }
+
+            if (body.Place.List is null)
+            {
+                body.MovedAt = _time.GetTimestamp();
+                _bodies.AddLast(body.Place);
+            }
+
+            Add(body, bytes);
+            return true;
+        }
+    }
+
+    /// <summary>Records how much of a body has arrived.</summary>
+    public void Advance(ArrivingBody body, int valueBytes)
+    {
+        if (valueBytes - body.BytesWhenMoved < StepBytes)
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            body.BytesWhenMoved = valueBytes;
+            body.MovedAt = _time.GetTimestamp();
+            if (body.Place.List is not null)
+            {
+                _bodies.Remove(body.Place);
+                _bodies.AddLast(body.Place);
+            }
+        }
+    }
+
+    /// <summary>Stops tracking a body: it is complete, or its request has ended.</summary>
+    public void Leave(ArrivingBody body)
+    {
+        // Only its own request adds it to the list, so this check needs no lock.
+        if (body.Place.List is not null)
+        {
+            lock (_gate)
+            {
+                Remove(body);
+            }
+        }
+    }
+
+    /// <summary>Aborts bodies without progress for <see cref="Patience"/>.</summary>
+    public void GiveUpWhatStandsStill()
+    {
+        lock (_gate)
+        {
+            while (_bodies.First is { Value: var slowest } && HasStoodStillFor(slowest, Patience))
+            {
+                GiveUp(slowest, ProblemType.RequestTimeout, $"The value stopped arriving: less than {StepBytes} bytes came in {Patience.TotalSeconds} s.");
+            }
+        }
+    }
+
+    private ArrivingBody? FindWhoMakesWay(ArrivingBody newcomer, int bytes)
+    {
+        ArrivingBody? slowest = _bodies.FirstOrDefault(body => body != newcomer);
+        if (slowest is null || HasStoodStillFor(slowest, PatienceWhileShort))
+        {
+            return slowest;
+        }
+
+        // No body is stalled. Take memory from the client that holds the most, but only if it holds more than this one would: equals would keep taking it
+        // from each other.
+        (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
+        return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
+    }
+
+    private bool HasStoodStillFor(ArrivingBody body, TimeSpan patience) => _time.GetElapsedTime(body.MovedAt) >= patience;
+
+    private void GiveUp(ArrivingBody body, ProblemType type, string why)
+    {
+        body.GivenUp = new Problem(type, why);
+        Remove(body);
+
+        // This wakes the request, which frees the memory a moment later.
+        body.Reader.CancelPendingRead();
+    }
+
+    private void Add(ArrivingBody body, long bytes)
+    {
+        body.ReservedBytes += bytes;
+        _bytes += bytes;
+        long held = _bytesByClient.GetValueOrDefault(body.Client) + bytes;
+        if (held == 0)
+        {
+            _bytesByClient.Remove(body.Client);
+        }
+        else
+        {
+            _bytesByClient[body.Client] = held;
+        }
+    }
+
+    private void Remove(ArrivingBody body)
+    {
+        if (body.Place.List is not null)
+        {
+            _bodies.Remove(body.Place);
+            Add(body, -body.ReservedBytes);
+        }
+    }
+}

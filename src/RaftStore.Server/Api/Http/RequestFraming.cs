@@ -1,0 +1,63 @@
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Primitives;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Refuses requests whose end is ambiguous. If a proxy in front of this server read one differently, an attacker could smuggle in a second request
+/// in another client's name (RFC 9112 §11.2).</summary>
+internal static class RequestFraming
+{
+    /// <summary>Checks the headers that give the body's length.</summary>
+    /// <returns>Null if they are unambiguous; otherwise the error to answer with, after which the connection is closed.</returns>
+    public static Problem? Check(HttpContext context)
+    {
+        IHeaderDictionary headers = context.Request.Headers;
+        StringValues codings = headers.TransferEncoding;
+        if (codings.Count == 0)
+        {
+            return null;
+        }
+
+        string fault;
+        if (headers.ContentLength is not null || headers.ContainsKey("X-Content-Length"))
+        {
+            // Kestrel prefers Transfer-Encoding and renames the other header.
+            fault = "A request must not have both Content-Length and Transfer-Encoding. Send one of them.";
+        }
+        else if (!HttpProtocol.IsHttp11(context.Request.Protocol))
+        {
+            fault = "HTTP/1.0 has no Transfer-Encoding. Send a Content-Length.";
+        }
+        else if (codings.Count > 1 || !"chunked".Equals(codings[0], StringComparison.OrdinalIgnoreCase))
+        {
+            fault = "Transfer-Encoding must be 'chunked', given once. Send the value without any other coding.";
+        }
+        else
+        {
+            return null;
+        }
+
+        context.Response.Headers.Connection = "close";
+        return new Problem(ProblemType.InvalidRequest, fault);
+    }
+
+    /// <summary>Reads more of a request's body.</summary>
+    /// <exception cref="BadHttpRequestException">The body is malformed, incomplete or too slow.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public static async ValueTask<ReadResult> ReadBodyAsync(this PipeReader body)
+    {
+        try
+        {
+            return await body.ReadAsync();
+        }
+        catch (Exception exception) when (exception is InvalidOperationException
+            || (exception is IOException and not (BadHttpRequestException or ConnectionResetException)))
+        {
+            // This is how Kestrel reports a chunk size above 31 bits, or a trailer that is not text.
+            throw new BadHttpRequestException("The body is malformed: a chunk is too large, or a trailer is not text.", exception);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>The raw request target, split at <c>?</c>. The framework's own path is not used: it removes dot segments, and decodes in a way that can
+/// turn two keys into one.</summary>
+internal readonly struct RequestTarget
+{
+    private const string KeyPrefix = "/v1/kv/";
+
+    private readonly string _raw;
+    private readonly int _pathStart;
+    private readonly int _queryMark;
+
+    private RequestTarget(string raw, int pathStart, int queryMark)
+    {
+        _raw = raw;
+        _pathStart = pathStart;
+        _queryMark = queryMark;
+    }
+
+    /// <summary>The path, not decoded.</summary>
+    public ReadOnlySpan<char> Path => _raw.AsSpan(_pathStart, _queryMark - _pathStart);
+
+    /// <summary>Whether the path contains a key.</summary>
+    public bool HasKey => Path.StartsWith(KeyPrefix, StringComparison.Ordinal);
+
+    /// <summary>The key in the path, not decoded.</summary>
+    public ReadOnlySpan<char> EncodedKey => Path[KeyPrefix.Length..];
+
+    /// <summary>What follows <c>?</c>, not decoded; may be empty.</summary>
+    public ReadOnlySpan<char> Query => _queryMark < _raw.Length ? _raw.AsSpan(_queryMark + 1) : default;
+
+    /// <summary>Path and query, for a redirect.</summary>
+    public string PathAndQuery => _raw[_pathStart..];
+
+    /// <summary>Splits a raw target. In the absolute form (<c>http://host/path</c>), scheme and host are skipped: the server has already compared them
+    /// with the <c>Host</c> header.</summary>
+    public static RequestTarget Parse(string rawTarget)
+    {
+        int pathStart = 0;
+        if (rawTarget.Length > 0 && rawTarget[0] != '/')
+        {
+            int authority = rawTarget.IndexOf("://", StringComparison.Ordinal);
+            int slash = authority < 0 ? -1 : rawTarget.AsSpan(authority + 3).IndexOfAny('/', '?');
+            pathStart = slash < 0 ? rawTarget.Length : authority + 3 + slash;
+        }
+
+        int mark = rawTarget.AsSpan(pathStart).IndexOf('?');
+        return new RequestTarget(rawTarget, pathStart, mark < 0 ? rawTarget.Length : pathStart + mark);
+    }
+
+    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove such segments,
+    /// so the request would reach another key.</summary>
+    public static bool HasDotSegment(ReadOnlySpan<char> path)
+    {
+        if (!path.ContainsAny('.', '%'))
+        {
+            return false;
+        }
+
+        // Dots seen in the current segment; -1 if it has any other character.
+        int dots = 0;
+        for (int i = 0; i < path.Length; i++)
+        {
+            char symbol = path[i];
+            if (symbol == '%' && i + 2 < path.Length && path[i + 1] == '2')
+            {
+                char decoded = path[i + 2] switch { 'e' or 'E' => '.', 'f' or 'F' => '/', _ => '%' };
+                i += decoded == '%' ? 0 : 2;
+                symbol = decoded;
+            }
+
+            if (symbol == '/')
+            {
+                if (dots is 1 or 2)
+                {
+                    return true;
+                }
+
+                dots = 0;
+            }
+            else
+            {
+                dots = symbol == '.' && dots >= 0 ? dots + 1 : -1;
+            }
+        }
+
+        return dots is 1 or 2;
+    }
+}

@@ -1,0 +1,77 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Limits;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Takes permits for responses of either API. Each lasts until its request ends, and belongs to the connection.</summary>
+internal static class ResponseMemory
+{
+    /// <summary>How much of a long response is copied out of the store at a time, unless one item is longer, in bytes.</summary>
+    public const int ChunkBytes = 64 << 10;
+
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>Who is charged for a request's memory.</summary>
+    public static object OwnerOf(HttpContext context) => context.Features.Get<ClientOutput>() ?? (object)context.Connection;
+
+    /// <summary>Waits for memory that the response is about to take.</summary>
+    /// <returns>Null, or the error to respond with.</returns>
+    public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0
+        ? null : Keep(responses, context, bytes, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
+
+    /// <summary>Counts memory that the response has already taken. It must not wait with that.</summary>
+    /// <returns>Null, or the error to respond with.</returns>
+    public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
+        => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
+
+    /// <summary>The memory for sending items one by one over our own API. Short ones are covered by <see cref="SlowClientLimiter"/>.</summary>
+    public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
+
+    /// <summary>Reads a cursor once without copying values, and resets it.</summary>
+    /// <param name="maxBytes">Stops before the keys and values exceed this, but not before the first item.</param>
+    public static RangeExtent Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
+    {
+        (int items, int longest, long bytes, int lastKeyBytes) = (0, 0, 0, 0);
+        byte[] lastKey = [];
+        bool isWhole = cursor.Visit((in KvItemSpan item) =>
+        {
+            if ((bytes += item.Length) > maxBytes && items > 0)
+            {
+                return false;
+            }
+
+            (items, longest, lastKeyBytes) = (items + 1, Math.Max(longest, item.Length), item.Key.Length);
+            lastKey = lastKey.Length < lastKeyBytes ? new byte[2 * lastKeyBytes] : lastKey;
+            item.Key.CopyTo(lastKey);
+            return true;
+        });
+        RangeExtent extent = new(items, longest, lastKey.AsMemory(0, lastKeyBytes), More: !isWhole || cursor.More);
+        cursor.Reset();
+        return extent;
+    }
+
+    private static Problem? Keep(MemoryLimiter responses, HttpContext context, long bytes, MemoryLimiter.Permit? permit)
+    {
+        if (permit is not null)
+        {
+            context.Response.RegisterForDispose(permit);
+            return null;
+        }
+
+        return bytes > responses.MaxPermitBytes
+            ? new Problem(ProblemType.RangeTooLarge,
+                "The response does not fit into this node's memory budget (--max-memory). Read in pages, in the order of keys.")
+            : new Problem(ProblemType.Overloaded,
+                "This node's memory budget for responses is in use (--max-memory). Try again, with fewer long reads at once.");
+    }
+}
+
+/// <summary>What a cursor is going to return.</summary>
+/// <param name="Items">How many items.</param>
+/// <param name="LongestBytes">Key and value of the longest.</param>
+/// <param name="LastKey">The key of the last.</param>
+/// <param name="More">True if the range has more.</param>
+internal readonly record struct RangeExtent(int Items, int LongestBytes, ReadOnlyMemory<byte> LastKey, bool More);

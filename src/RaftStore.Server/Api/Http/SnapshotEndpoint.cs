@@ -1,0 +1,93 @@
+using System.Buffers;
+using System.Globalization;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using RaftStore.Node;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Service;
+using RaftStore.Server.Startup;
+using RaftStore.Storage.Snapshots;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary><c>/v1/snapshot</c>: sends the store at one revision as a snapshot file. It is written from memory while it is sent; nothing is stored on
+/// this node's disk.</summary>
+internal sealed class SnapshotEndpoint(NodeHost host, BackupService backups, CommonHeaders common) : IDisposable
+{
+    /// <summary>Slower readers are cut off, because the store keeps everything in the snapshot until it is sent. At this rate a gibibyte takes four and a
+    /// half hours.</summary>
+    private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 64 << 10, gracePeriod: TimeSpan.FromSeconds(10));
+
+    private readonly CancellationTokenSource _stopping = new();
+
+    /// <summary>Cuts off the snapshots being sent: the process is about to end.</summary>
+    public void BeginStopping() => _stopping.Cancel();
+
+    /// <inheritdoc/>
+    public void Dispose() => _stopping.Dispose();
+
+    /// <summary>Answers <c>GET</c> and <c>HEAD</c>.</summary>
+    public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+        => TryParse(request.Target, out bool isStale) ?? await backups.SendAsync(request.Call, isStale, captured => SendAsync(context, captured));
+
+    private static Problem? TryParse(RequestTarget target, out bool isStale)
+    {
+        isStale = false;
+        bool isGiven = false;
+        QueryReader query = new(target.Query);
+        while (query.Next())
+        {
+            if (query.Name is not "consistency")
+            {
+                return KvParameterNames.Unknown(query.Name);
+            }
+
+            isStale = query.Value is "stale";
+            if (isGiven || query.Value is not ("stale" or "linearizable"))
+            {
+                return new Problem(ProblemType.InvalidParameter, "'consistency' must be linearizable or stale, given once.");
+            }
+
+            isGiven = true;
+        }
+
+        return null;
+    }
+
+    private async Task SendAsync(HttpContext context, CapturedState captured)
+    {
+        HttpResponse response = context.Response;
+        common.Apply(response, captured.View.Revision);
+        response.ContentType = "application/octet-stream";
+        response.Headers.ContentDisposition = string.Create(CultureInfo.InvariantCulture,
+            $"attachment; filename=\"{host.Cluster}-{captured.View.Revision}.snap\"");
+        if (HttpMethods.IsHead(context.Request.Method))
+        {
+            return;
+        }
+
+        if (context.Features.Get<IHttpMinResponseDataRateFeature>() is { } rate)
+        {
+            rate.MinDataRate = SlowestRate;
+        }
+
+        ClientSockets.SetPatience(context, BackupService.Patience);
+        response.Headers.Connection = "close";
+
+        PipeWriter writer = response.BodyWriter;
+        using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => writer.Write(bytes));
+
+        // The final chunk is missing, so a client can tell that the answer was cut off.
+        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping.Token, captured.Dropped);
+        foreach (long _ in captured.Reader.WriteSnapshotInSteps(encoder))
+        {
+            if ((await writer.FlushAsync(cutOff.Token)).IsCompleted)
+            {
+                return;
+            }
+        }
+
+        encoder.Complete();
+    }
+}

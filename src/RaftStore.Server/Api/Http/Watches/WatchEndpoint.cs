@@ -1,0 +1,129 @@
+using System.Globalization;
+using Microsoft.Extensions.Primitives;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Node;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Service;
+using RaftStore.Server.Watches;
+
+namespace RaftStore.Server.Api.Http.Watches;
+
+/// <summary><c>GET /v1/watch</c>: reports changes as server-sent events until the client leaves.</summary>
+internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, CommonHeaders common) : IDisposable
+{
+    /// <summary>How long a watch is silent at most, unless the client asks for another time, in milliseconds.</summary>
+    private const int ProgressMs = 10_000;
+
+    private const int ProgressMsLeast = 100;
+
+    private const int MaxProgressMs = 600_000;
+
+    private readonly CancellationTokenSource _stopping = new();
+
+    /// <summary>Ends all watches: the process is about to end.</summary>
+    public void BeginStopping() => _stopping.Cancel();
+
+    /// <inheritdoc/>
+    public void Dispose() => _stopping.Dispose();
+
+    /// <summary>Answers a request.</summary>
+    public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
+        (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress) ?? SlowClientLimiter.Check(context)) is { } refused
+            ? new(refused) : SendAsync(context, store.WatchAsync(request.Call, query!, after), progress);
+
+    /// <summary>Sends a watch until it ends. An idle watch waits here, so each parameter and variable adds to its memory.</summary>
+    private async ValueTask<Problem?> SendAsync(HttpContext context, ValueTask<(WatchStream?, Problem?)> opening, TimeSpan progress)
+    {
+        (WatchStream? stream, Problem? refused) = await opening;
+        opening = default;
+        if (stream is null)
+        {
+            return refused;
+        }
+
+        try
+        {
+            using CancellationTokenRegistration leaving = context.RequestAborted.UnsafeRegister(static left => ((WatchStream)left!).Cancel(), stream);
+            stream.MemoryOwner = ResponseMemory.OwnerOf(context);
+            common.Apply(context.Response);
+            context.Response.BeginStream("text/event-stream");
+            context.Response.Headers.CacheControl = "no-store";
+            WatchWriter writer = new(context.Response.BodyWriter, stream);
+            List<WatchMessage> messages = [];
+            while (await writer.SendAsync(messages, _stopping.Token) && !context.RequestAborted.IsCancellationRequested)
+            {
+                messages.Clear();
+                await stream.ReadAsync(messages, progress, _stopping.Token);
+                if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
+                {
+                    // Another progress event would keep the client on a node that gets no changes.
+                    break;
+                }
+            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The client notices the end of the stream, and continues on another node.
+        }
+        catch (AccessDeniedException)
+        {
+            // The client is told why when it tries to continue.
+        }
+        finally
+        {
+            stream.Dispose();
+        }
+
+        return null;
+    }
+
+    private Problem? Parse(IHeaderDictionary headers, ApiRequest received, out WatchQuery? query, out long? after, out TimeSpan progress)
+    {
+        using KvRequest request = new(bodies.NewBuffer());
+        query = null;
+        after = null;
+        progress = default;
+        Problem? malformed = KvRequestParser.Parse(received.Target, request)
+            ?? KvRequestParser.CheckAllowed(request, KvParameterNames.ForWatch, "a watch");
+        if (malformed is not null)
+        {
+            return malformed;
+        }
+
+        if (request.End is { } end && (request.Start ?? []).AsSpan().SequenceCompareTo(end) >= 0)
+        {
+            return new Problem(ProblemType.InvalidParameter, "'start' must come before 'end': no key is in that range.");
+        }
+
+        progress = TimeSpan.FromMilliseconds(request.ProgressMs ?? ProgressMs);
+        if (progress.TotalMilliseconds is < ProgressMsLeast or > MaxProgressMs)
+        {
+            return new Problem(ProblemType.InvalidParameter, "'progress' must be from 100ms to 10m.");
+        }
+
+        // To resume after revision R is to begin at R + 1.
+        after = request.FromRevision - 1;
+        if (headers.TryGetValue("Last-Event-ID", out StringValues last) && last.ToString() is { Length: > 0 } id)
+        {
+            if (!long.TryParse(id, NumberStyles.None, CultureInfo.InvariantCulture, out long seen))
+            {
+                return new Problem(ProblemType.InvalidParameter, "Last-Event-ID must be the id of an event of a watch.");
+            }
+
+            after = seen;
+        }
+
+        KeyRange keys = request.HasKey ? KeyRange.Only(request.Key.ToArray())
+            : request.Start is null && request.End is null ? KeyRange.Prefix(request.Prefix ?? []) : request.Range;
+        query = new WatchQuery(keys)
+        {
+            HasPuts = request.Filter is not "delete",
+            HasDeletes = request.Filter is not "put",
+            WantsPrevious = request.WantsPrevious,
+            KeysOnly = request.KeysOnly,
+            Utf8 = request.Utf8,
+        };
+        return null;
+    }
+}

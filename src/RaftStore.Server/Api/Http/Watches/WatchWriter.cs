@@ -1,0 +1,156 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using DotNext.Buffers;
+using RaftStore.Kv;
+using RaftStore.Node;
+using RaftStore.Server.Watches;
+
+namespace RaftStore.Server.Api.Http.Watches;
+
+/// <summary>Writes a watch as server-sent events. JSON has no line breaks of its own, so each event's data is one line.</summary>
+/// <param name="writer">The response's body.</param>
+/// <param name="stream">The watch.</param>
+internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
+{
+    /// <summary>A message with at most this many bytes of keys and values is encoded once for all watches. A longer one is written piece by piece, as fast as
+    /// the client reads.</summary>
+    private const int MaxSharedBytes = 16 << 10;
+
+    /// <summary>About how many bytes of encoded messages to write at a time.</summary>
+    private const int TogetherBytes = 32 << 10;
+
+    private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
+
+    /// <summary>True if we had to wait for the client since it was last up to date.</summary>
+    private bool _isSlow;
+
+    /// <summary>Sends what the watch has just read: its messages, or its progress if there are none, or its end.</summary>
+    /// <returns>False if the watch has ended, or the client has disconnected.</returns>
+    public async ValueTask<bool> SendAsync(List<WatchMessage> messages, CancellationToken cancellationToken)
+    {
+        if (stream.ResumeAt > 0)
+        {
+            WriteEnd(stream.ResumeAt);
+            return false;
+        }
+
+        if (messages.Count == 0)
+        {
+            _isSlow = false;
+            WriteProgress(stream.Revision);
+        }
+        else if (!await NoteIfSlowAsync(WriteAsync(messages)))
+        {
+            return false;
+        }
+
+        return !(await NoteIfSlowAsync(writer.FlushAsync(cancellationToken))).IsCompleted;
+    }
+
+    private ValueTask<T> NoteIfSlowAsync<T>(ValueTask<T> sending)
+    {
+        _isSlow |= !sending.IsCompleted;
+        return sending;
+    }
+
+    /// <summary>Says that everything up to a revision was sent.</summary>
+    private void WriteProgress(long revision)
+    {
+        writer.Write("event: progress\nid: "u8);
+        writer.WriteNumber(revision);
+        writer.Write("\ndata: {\"revision\":"u8);
+        writer.WriteNumber(revision);
+        writer.Write("}\n\n"u8);
+    }
+
+    /// <summary>Reports that the next changes are no longer in history.</summary>
+    /// <param name="resumeAt">The first revision from which another watch can begin.</param>
+    private void WriteEnd(long resumeAt)
+    {
+        writer.Write(_isSlow ? "event: lagging\ndata: {\"resume\":"u8 : "event: compacted\ndata: {\"resume\":"u8);
+        writer.WriteNumber(resumeAt);
+        writer.Write("}\n\n"u8);
+    }
+
+    /// <summary>Writes messages. Short ones go together, because each call of the server's writer takes a lock.</summary>
+    /// <returns>False if the client has disconnected.</returns>
+    private async ValueTask<bool> WriteAsync(List<WatchMessage> messages)
+    {
+        Func<WatchMessage, Task<byte[]>> encode = EncodeAsync;
+        using PoolingArrayBufferWriter<byte> together = new();
+        foreach (WatchMessage message in messages)
+        {
+            bool isLong = message.Bytes > MaxSharedBytes;
+            if (!isLong)
+            {
+                byte[] encoded = await message.EncodeOnceAsync(encode);
+                together.Write(encoded);
+            }
+
+            if (isLong || together.WrittenCount >= TogetherBytes)
+            {
+                writer.Write(together.WrittenMemory.Span);
+                together.Clear(reuseBuffer: true);
+                if (!await (isLong ? WriteAsync(writer, message) : writer.SendAsync()))
+                {
+                    return false;
+                }
+            }
+        }
+
+        writer.Write(together.WrittenMemory.Span);
+        return true;
+    }
+
+    private async Task<byte[]> EncodeAsync(WatchMessage message)
+    {
+        MemoryStream bytes = new();
+        PipeWriter target = PipeWriter.Create(bytes, LeaveOpen);
+        await WriteAsync(target, message);
+        await target.CompleteAsync();
+        return bytes.ToArray();
+    }
+
+    private async ValueTask<bool> WriteAsync(PipeWriter target, WatchMessage message)
+    {
+        target.Write("event: change\nid: "u8);
+        target.WriteNumber(message.Revision);
+        target.Write("\ndata: {\"revision\":"u8);
+        target.WriteNumber(message.Revision);
+        target.Write(",\"events\":["u8);
+        for (int i = 0; i < message.Changes.Count; i++)
+        {
+            (KvItem item, KvItem? previous) = message.Changes[i];
+            bool isDelete = item.Version == 0;
+            target.Write(i == 0 ? "{\"type\":"u8 : ",{\"type\":"u8);
+            target.Write(!isDelete ? "\"put\",\"item\":"u8 : item.Lease == 0 ? "\"delete\",\"item\":"u8 : "\"expire\",\"item\":"u8);
+            if (!await target.WriteItemAsync(item, stream.Query.KeysOnly || isDelete, stream.Query.Utf8) || !await WritePreviousAsync(target, previous))
+            {
+                return false;
+            }
+
+            target.Write("}"u8);
+        }
+
+        target.Write("]}\n\n"u8);
+        return await target.SendAsync();
+    }
+
+    private async ValueTask<bool> WritePreviousAsync(PipeWriter target, KvItem? previous)
+    {
+        if (stream.Query.WantsPrevious)
+        {
+            target.Write(",\"prev\":"u8);
+            if (previous is not { } item)
+            {
+                target.Write("null"u8);
+            }
+            else if (!await target.WriteItemAsync(item, stream.Query.KeysOnly, stream.Query.Utf8))
+            {
+                return false;
+            }
+        }
+
+        return await target.SendAsync();
+    }
+}

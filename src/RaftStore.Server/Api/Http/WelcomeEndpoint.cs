@@ -1,0 +1,31 @@
+using System.Text;
+using RaftStore.Server.Hosting;
+using RaftStore.Server.Service;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary><c>GET /</c>: tells people who open the address in a browser what this is and where to look.</summary>
+internal sealed class WelcomeEndpoint(CommonHeaders common, string nodeName)
+{
+    private readonly byte[] _text = Encoding.UTF8.GetBytes($"""
+        RaftStore {ServerVersion.Text}, node {nodeName}: a replicated key-value store.
+
+        /v1/kv/KEY    read a key with GET, write it with PUT, delete it with DELETE
+        /v1/kv        list keys
+        /v1/status    how this node is doing
+        /v1/cluster   the cluster's members and who leads
+        /metrics      metrics for Prometheus
+
+        On the command line, use kvctl: kvctl --help.
+        Every request is described in docs/http-api.md.
+
+        """);
+
+    /// <summary>Answers with the text.</summary>
+    public ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    {
+        common.Apply(context.Response);
+        WholeBody.Write(context.Response, "text/plain; charset=utf-8", _text);
+        return ValueTask.FromResult<Problem?>(null);
+    }
+}

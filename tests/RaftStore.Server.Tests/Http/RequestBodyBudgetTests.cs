@@ -1,0 +1,138 @@
+using System.IO.Pipelines;
+using System.Net;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Service;
+using RaftStore.Server.Tests.Support;
+
+namespace RaftStore.Server.Tests.Http;
+
+public sealed class RequestBodyBudgetTests : IDisposable
+{
+    private const int MaxBytes = 1000;
+
+    private readonly ManualTime _time = new();
+    private readonly RequestBodyBudget _arriving;
+    private bool _isShortOfMemory;
+
+    public RequestBodyBudgetTests() => _arriving = new RequestBodyBudget(MaxBytes, _time, () => _isShortOfMemory);
+
+    public void Dispose() => _arriving.Dispose();
+
+    [Fact]
+    public void Value_StalledAfterAGoodStart_IsAborted()
+    {
+        ArrivingBody stalled = Begin(client: 1, bytes: 100);
+        ArrivingBody slow = Begin(client: 1, bytes: 100);
+        _arriving.Advance(stalled, 1_000_000);
+
+        for (int halfSeconds = 1; halfSeconds <= 20; halfSeconds++)
+        {
+            _time.Advance(TimeSpan.FromMilliseconds(500));
+            _arriving.Advance(slow, halfSeconds * 5_000);
+            Assert.Equal(halfSeconds >= 10, stalled.GivenUp is not null);
+        }
+
+        Assert.Equal(ProblemType.RequestTimeout, stalled.GivenUp?.Type);
+        Assert.True(IsWoken(stalled));
+        Assert.Null(slow.GivenUp);
+        Assert.Equal(100, _arriving.Bytes);
+    }
+
+    [Fact]
+    public void Value_ArrivingTooSlowly_IsAborted()
+    {
+        ArrivingBody value = Begin(client: 1, bytes: 100);
+
+        for (int seconds = 1; seconds <= 5; seconds++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            _arriving.Advance(value, seconds * 800);
+        }
+
+        Assert.Equal(ProblemType.RequestTimeout, value.GivenUp?.Type);
+    }
+
+    [Fact]
+    public void ProcessShortOfMemory_NewBodies_AreRefusedAndOthersContinue()
+    {
+        ArrivingBody begun = Begin(client: 1, bytes: 100);
+        ArrivingBody newcomer = New(client: 1);
+        _isShortOfMemory = true;
+
+        Assert.False(_arriving.TryReserve(newcomer, 100));
+        Assert.Equal(ProblemType.Overloaded, newcomer.GivenUp?.Type);
+        Assert.True(_arriving.TryReserve(begun, 100));
+    }
+
+    [Fact]
+    public void RequestBodyBudget_MemoryShort_SlowestIsAborted()
+    {
+        ArrivingBody slowest = Begin(client: 1, bytes: 500);
+        ArrivingBody moving = Begin(client: 1, bytes: 500);
+        ArrivingBody newcomer = New(client: 1);
+        Assert.False(_arriving.TryReserve(newcomer, 1));
+
+        _time.Advance(TimeSpan.FromMilliseconds(199));
+        _arriving.Advance(moving, RequestBodyBudget.StepBytes);
+        Assert.False(_arriving.TryReserve(newcomer, 1));
+
+        _time.Advance(TimeSpan.FromMilliseconds(1));
+        Assert.True(_arriving.TryReserve(newcomer, 1));
+        Assert.Equal(ProblemType.Overloaded, slowest.GivenUp?.Type);
+        Assert.True(IsWoken(slowest));
+        Assert.False(_arriving.TryReserve(slowest, 1));
+        Assert.Null(moving.GivenUp);
+        Assert.Equal(501, _arriving.Bytes);
+    }
+
+    [Fact]
+    public void RequestBodyBudget_OneClientHoldsAll_IsAbortedForAnother()
+    {
+        ArrivingBody[] greedy = [.. Enumerable.Range(0, 10).Select(_ => Begin(client: 1, bytes: 100))];
+        ArrivingBody[] modest = [.. Enumerable.Range(0, 7).Select(_ => New(client: 2))];
+
+        int taken = modest.Count(value => _arriving.TryReserve(value, 100));
+
+        Assert.Equal(5, taken);
+        Assert.Equal([true, true, true, true, true, false, false, false, false, false], greedy.Select(value => value.GivenUp is not null));
+        Assert.All(modest, value => Assert.Null(value.GivenUp));
+        Assert.Equal(MaxBytes, _arriving.Bytes);
+    }
+
+    [Fact]
+    public void RequestBodyBudget_ValueEnded_FreesItsMemory()
+    {
+        ArrivingBody value = Begin(client: 1, bytes: MaxBytes);
+        _arriving.Leave(value);
+        _arriving.Leave(value);
+        Assert.Equal(0, _arriving.Bytes);
+
+        _time.Advance(TimeSpan.FromMinutes(1));
+        Assert.Null(value.GivenUp);
+        Assert.False(IsWoken(value));
+        Assert.True(_arriving.TryReserve(New(client: 2), MaxBytes));
+    }
+
+    [Theory]
+    [InlineData(256, 17)]
+    [InlineData(1024, 64)]
+    [InlineData(65536, 64)]
+    public void RequestBodyBudget_AnyMemory_UseAFixedShare(long memoryMebibytes, long mebibytes)
+        => Assert.Equal(mebibytes << 20, RequestBodyBudget.BytesMaxFor(memoryMebibytes << 20));
+
+    private static ArrivingBody New(byte client)
+    {
+        ArrivingBody value = new();
+        value.Begin(new Pipe().Reader, new IPAddress([10, 0, 0, client]));
+        return value;
+    }
+
+    private static bool IsWoken(ArrivingBody value) => value.Reader.TryRead(out ReadResult result) && result.IsCanceled;
+
+    private ArrivingBody Begin(byte client, int bytes)
+    {
+        ArrivingBody value = New(client);
+        Assert.True(_arriving.TryReserve(value, bytes));
+        return value;
+    }
+}

@@ -1,0 +1,32 @@
+using System.Collections;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Server.Bootstrap;
+using RaftStore.Server.Settings;
+
+namespace RaftStore.Server.Tests.Joining;
+
+public sealed class JoinClientTests
+{
+    // Defect: with a peer address in --join, it said "An error occurred while sending the request".
+    [Fact]
+    public async Task Detail_PeerPortAsked_SaysToUseTheClientUrl()
+    {
+        using var peerPort = new TcpListener(IPAddress.Loopback, 0);
+        peerPort.Start();
+        string url = $"http://{peerPort.LocalEndpoint}";
+        ServerSettings settings = SettingsLoader.Load(["--name", "n4", "--join", url], new Hashtable(), "/nowhere/appsettings.json", TextWriter.Null)!;
+        using JoinClient exchange = new(settings, instance: 1, () => [url], credentials: null, NullLogger.Instance);
+
+        Task running = exchange.RunAsync();
+        using (Socket connection = await peerPort.AcceptSocketAsync())
+        {
+            await connection.ReceiveAsync(new byte[4096]);
+        }
+
+        Eventually.True(() => exchange.Detail.Contains("use the member's client URL", StringComparison.Ordinal), "the advice names the client URL");
+        exchange.Dispose();
+        await running;
+    }
+}
