@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Recovery;
 using RaftStore.Server.Settings;

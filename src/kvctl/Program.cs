@@ -1,3 +1,4 @@
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl;
+using RaftStore.Kvctl.Terminal;
 
 return await CommandRunner.RunAsync(args, CommandIo.OfProcess());

@@ -4,7 +4,7 @@ using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Sessions;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Security;

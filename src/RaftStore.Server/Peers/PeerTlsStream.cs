@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Sessions;
 using RaftStore.Node.Handshakes;
 using RaftStore.Server.Security;
 

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using RaftStore.Kv;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Recovery;
 using RaftStore.Server.Settings;
 using RaftStore.Storage;

@@ -1,5 +1,5 @@
 using RaftStore.Kv;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Recovery;
 
 namespace RaftStore.Server.Recovery;

@@ -1,5 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Server.Security;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Sessions;
 using RaftStore.Server.Settings;
 
 namespace RaftStore.Server.Security;

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Sessions;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Settings;
 

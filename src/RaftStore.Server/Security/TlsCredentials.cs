@@ -1,7 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Server.Security;
 

@@ -2,8 +2,7 @@ using System.Globalization;
 using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Text.Json;
-using RaftStore.Kvctl.CommandLine;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Bench;
 

@@ -1,6 +1,6 @@
 using RaftStore.Client;
-using RaftStore.Kvctl.CommandLine;
-using RaftStore.Kvctl.Commands;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Chaos;
 

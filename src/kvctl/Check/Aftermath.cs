@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
 using RaftStore.Verification.Coordination;
 using RaftStore.Verification.Pages;

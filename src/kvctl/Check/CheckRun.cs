@@ -1,8 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
 using RaftStore.Client;
-using RaftStore.Kvctl.CommandLine;
-using RaftStore.Kvctl.Commands;
+using RaftStore.Kvctl.Keys;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
 using Operation = RaftStore.Verification.Operation;
 

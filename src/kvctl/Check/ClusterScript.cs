@@ -1,6 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 

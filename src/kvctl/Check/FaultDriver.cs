@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Client;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 

@@ -1,7 +1,8 @@
 using System.Net.Security;
 using System.Text;
 using Grpc.Net.Client;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Kvctl.CommandLine;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using RaftStore.Kvctl.CommandLine;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft.Membership;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using RaftStore.Client;
-using RaftStore.Kvctl.CommandLine;
-using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Recovery;
 using RaftStore.Storage.Files;
 

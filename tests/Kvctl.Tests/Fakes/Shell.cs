@@ -1,5 +1,5 @@
 using System.Text;
-using RaftStore.Kvctl.CommandLine;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 

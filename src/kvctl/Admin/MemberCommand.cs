@@ -1,0 +1,277 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Admin;
+
+/// <summary><c>member</c>: lists, adds, promotes, updates, removes, replaces and repairs members.</summary>
+internal static class MemberCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io) =>
+        new("member", "Lists and changes the members of the cluster.")
+        {
+            CreateList(options, io),
+            CreateAdd(options, io),
+            CreatePromote(options, io),
+            CreateUpdate(options, io),
+            CreateRemove(options, io),
+            CreateReplace(options, io),
+            MemberRepairCommand.Create(options, io),
+        };
+
+    /// <summary><c>transfer NODE</c>.</summary>
+    public static Command CreateTransfer(GlobalOptions options, CommandIo io)
+    {
+        var to = new Argument<string?>("NODE") { Description = "The next leader. Default: the voter that is best prepared.", Arity = ArgumentArity.ZeroOrOne };
+        var command = new Command("transfer", "Hands leadership to another voter.") { to };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            string leader = await session.Client.Members.TransferAsync(session.Parsed.GetValue(to), cancellationToken);
+            Say(session, "leader", leader, $"{leader} is the leader");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateList(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("list", "Lists the members, their addresses and how far each lags behind.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            Print(session, await AskAsync(session, cancellationToken));
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateAdd(GlobalOptions options, CommandIo io)
+    {
+        var name = new Argument<string>("NAME") { Description = "The new member's name." };
+        Option<string> peer = Peer();
+        var client = new Option<string?>("--client") { Description = "The URL that clients will use.", HelpName = "URL" };
+        var learner = new Option<bool>("--learner") { Description = "Give it no vote until you run member promote." };
+        Option<bool> force = Force("Add it even if no node, or another one, answers at --peer.");
+        var command = new Command("add",
+            "Adds a running node. It gets a vote once it has caught up. You rarely need this: a node started with --join adds itself.")
+        {
+            name, peer, client, learner, force,
+        };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            string added = session.Parsed.GetValue(name)!;
+            string id = await session.Client.Members.AddAsync(added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(client),
+                !session.Parsed.GetValue(learner), session.Parsed.GetValue(force), cancellationToken);
+            Say(session, "id", id, $"{added} (id {id}) was added");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreatePromote(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> member = Member();
+        var command = new Command("promote", "Gives a learner a vote, once it has caught up.") { member };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            string id = await session.Client.Members.PromoteAsync(session.Parsed.GetValue(member)!, cancellationToken);
+            Say(session, "id", id, $"{session.Parsed.GetValue(member)} has a vote");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateUpdate(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> member = Member();
+        var peer = new Option<string?>("--peer") { Description = "The address that other members dial.", HelpName = "HOST:PORT" };
+        var client = new Option<string?>("--client") { Description = "The URL that clients use.", HelpName = "URL" };
+        Option<bool> force = Force("Change it even if another node answers at --peer.");
+        var command = new Command("update",
+            "Changes a member's addresses. Only needed while it is down: a node that restarts with new addresses updates them itself.") { member,
+            peer, client, force };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            if (session.Parsed.GetValue(peer) is null && session.Parsed.GetValue(client) is null)
+            {
+                throw new UsageException("what is the new address? Give --peer, --client or both");
+            }
+
+            string id = await session.Client.Members.UpdateAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(peer),
+                session.Parsed.GetValue(client), session.Parsed.GetValue(force), cancellationToken);
+            Say(session, "id", id, $"{session.Parsed.GetValue(member)} was changed");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateRemove(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> member = Member();
+        Option<bool> force = Force("Remove it even if the rest may be left without a quorum.");
+        var command = new Command("remove", "Removes a member. Its process then exits by itself.") { member, force };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            string id = await session.Client.Members.RemoveAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
+            Say(session, "id", id, $"{session.Parsed.GetValue(member)} was removed");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateReplace(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> member = Member();
+        var name = new Option<string?>("--name") { Description = "The new member's name. Default: the old one's.", HelpName = "NAME" };
+        Option<string> peer = Peer();
+        Option<bool> force = Force("Replace it even if it is alive, or if a third node answers at --peer.");
+        var command = new Command("replace",
+            "Replaces a dead member with a new one, in one step. Then start the new one with raftstore --join.") { member, name, peer, force };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            string old = session.Parsed.GetValue(member)!;
+            string added = session.Parsed.GetValue(name) ?? old;
+            string id = await session.Client.Members.ReplaceAsync(old, added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(force),
+                cancellationToken);
+            Say(session, "id", id, $"{added} (id {id}) will replace {old}. Start it with an empty data directory:\n"
+                + $"  raftstore --name {added} --data DIRECTORY --listen http://HOST:PORT --peer-listen {session.Parsed.GetValue(peer)} "
+                + $"--join {await FindDoorAsync(session, old, added, cancellationToken)}"
+                + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    /// <summary>The client address of a healthy member that stays, for the new node's <c>--join</c>.</summary>
+    private static async Task<string> FindDoorAsync(Session session, string old, string added, CancellationToken cancellationToken)
+    {
+        try
+        {
+            ClusterStatus cluster = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
+            ClusterMember? staying = cluster.Members.FirstOrDefault(member =>
+                member is { Healthy: true, Client.Length: > 0 } && member.Id != old && member.Name != old && member.Name != added);
+            return staying?.Client ?? Usual();
+        }
+        catch (RaftStoreException)
+        {
+            // The change is done. Without an answer, the hint names the usual address.
+            return Usual();
+        }
+
+        string Usual() => session.Endpoints[0].GetLeftPart(UriPartial.Authority);
+    }
+
+    /// <summary>Asks for the members. A node that is cut off knows no leader, so the others are asked too.</summary>
+    private static async Task<ClusterStatus> AskAsync(Session session, CancellationToken cancellationToken)
+    {
+        ClusterStatus first = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
+        foreach (Uri endpoint in IsLeadersWord(first) ? [] : session.Endpoints)
+        {
+            try
+            {
+                if (await session.Client.ClusterAsync(endpoint, cancellationToken) is var other && IsLeadersWord(other))
+                {
+                    return other;
+                }
+            }
+            catch (RaftStoreException)
+            {
+                // Ask the next one.
+            }
+        }
+
+        return first;
+    }
+
+    private static Argument<string> Member() => new("MEMBER") { Description = "A member's name or id." };
+
+    private static Option<string> Peer() => new("--peer") { Description = "The address that others will dial.", HelpName = "HOST:PORT", Required = true };
+
+    private static Option<bool> Force(string meaning) => new("--force") { Description = meaning };
+
+    private static void Say(Session session, string name, string value, string text)
+        => session.Print((session.IsJson ? Json.Write(json => json.WriteString(name, value)) : text) + "\n");
+
+    private static void Print(Session session, ClusterStatus cluster)
+    {
+        if (session.IsJson)
+        {
+            session.Print(Json.Write(json => Write(json, cluster)) + "\n");
+            return;
+        }
+
+        // Only the leader knows who is healthy. If there is no leader, another node has answered.
+        bool isLeadersWord = IsLeadersWord(cluster);
+
+        // A replacement has the name of the member that it replaces, until it has a vote.
+        string? leader = cluster.Members.Where(member => member.Name == cluster.Leader).MaxBy(member => member.Role == "voter")?.Id;
+        string[] headings = ["id", "name", "role", "peer", "client", "match", "lag", "health"];
+        Tables.Print(session.Io, headings, cluster.Members.Select(member => new[]
+        {
+            member.Id,
+            member.Name,
+            member.Id == leader ? "leader" : member.CaughtUp == true ? "learner, caught up" : member.Role ?? "",
+            member.Peer ?? "",
+            member.Client?.Replace("http://", "", StringComparison.Ordinal) ?? "",
+            member.Healthy == true ? member.MatchIndex?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
+            member.Healthy == true ? member.Lag?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
+            isLeadersWord ? HealthOf(member) : "unknown",
+        }), "match", "lag", "id", "client");
+        if (!isLeadersWord)
+        {
+            session.Note("no leader answers, and only a leader knows who is healthy; kvctl status asks every node itself");
+        }
+    }
+
+    /// <summary>A leader counts itself as healthy.</summary>
+    private static bool IsLeadersWord(ClusterStatus cluster) => cluster.Members.Any(member => member.Healthy == true);
+
+    private static string HealthOf(ClusterMember member) => member switch
+    {
+        { Healthy: false } => "unreachable",
+        { HasLogSpace: false } => "disk full",
+        { HasMemory: false } => "memory full",
+        { Snapshot: { } snapshot } => MemberRow.Describe(snapshot),
+        { Healthy: true } => "healthy",
+        _ => "",
+    };
+
+    private static void Write(Utf8JsonWriter json, ClusterStatus cluster)
+    {
+        bool isLeadersWord = IsLeadersWord(cluster);
+        json.WriteString("leader", cluster.Leader);
+        json.WriteStartArray("members");
+        foreach (ClusterMember member in cluster.Members)
+        {
+            json.WriteStartObject();
+            json.WriteString("id", member.Id);
+            json.WriteString("name", member.Name);
+            json.WriteString("role", member.Role);
+            json.WriteString("peer", member.Peer);
+            json.WriteString("client", member.Client);
+            if (isLeadersWord)
+            {
+                json.WriteBoolean("healthy", member.Healthy == true);
+            }
+
+            json.WriteBoolean("hasLogSpace", member.HasLogSpace != false);
+            json.WriteBoolean("hasMemory", member.HasMemory != false);
+            if (member.CaughtUp is { } caughtUp)
+            {
+                json.WriteBoolean("caughtUp", caughtUp);
+            }
+
+            if (member.Snapshot is { } snapshot)
+            {
+                json.WriteNumber("snapshotHeldBytes", snapshot.HeldBytes);
+                json.WriteNumber("snapshotBytes", snapshot.Bytes);
+            }
+
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+    }
+}

@@ -1,0 +1,84 @@
+using System.CommandLine;
+using System.Globalization;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Admin;
+
+/// <summary><c>member repair</c>: gives a quarantined member the leader's state, and ends its quarantine.</summary>
+internal static class MemberRepairCommand
+{
+    /// <summary>If no node can report progress for this long, the command gives up. The repair itself continues.</summary>
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(60);
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var member = new Argument<string>("MEMBER") { Description = "The quarantined member's name or id." };
+        var trust = new Option<bool>("--trust-state")
+        {
+            Description = "Declares the member's own state correct. Use it only if the remaining members all differ and no majority can tell "
+                + "which one is right.",
+        };
+        var command = new Command("repair",
+            "Replaces a quarantined member's state with the leader's, and waits until it serves again. Ctrl-C ends the wait, not the repair.")
+        {
+            member, trust,
+        };
+        CommandRunner.SetAction(command, isWrite: true, options, io, (session, cancellationToken)
+            => RunAsync(session, session.Parsed.GetValue(member)!, session.Parsed.GetValue(trust), cancellationToken));
+        return command;
+    }
+
+    private static async Task<int> RunAsync(Session session, string member, bool trusts, CancellationToken cancellationToken)
+    {
+        RepairProgress? last = null;
+        long heardMs = Environment.TickCount64;
+        while (last is not { IsDone: true })
+        {
+            try
+            {
+                RepairProgress now = await session.Client.Members.RepairAsync(member, trusts, cancellationToken);
+                heardMs = Environment.TickCount64;
+                if (!now.IsDone && (now.Stage != last?.Stage || now.ReceivedBytes != last.ReceivedBytes))
+                {
+                    session.Note($"{member}: {Describe(now)}");
+                }
+
+                last = now;
+            }
+            catch (RaftStoreException failure) when (last is not null && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
+            {
+                // The repair ended between two requests.
+                last = new RepairProgress { IsDone = true, Stage = "done", SnapshotIndex = last.SnapshotIndex, LengthBytes = last.LengthBytes };
+            }
+            catch (RaftStoreException failure) when (last is not null && failure.Status is (null or >= 500)
+                && Environment.TickCount64 - heardMs < MaxSilence.TotalMilliseconds)
+            {
+                await Task.Delay(Pause, cancellationToken);
+            }
+        }
+
+        string how = last.SnapshotIndex == 0
+            ? "its own state is trusted" : string.Create(CultureInfo.InvariantCulture, $"it has the leader's state of entry {last.SnapshotIndex}");
+        session.Print((session.IsJson
+            ? Json.Write(json =>
+            {
+                json.WriteString("member", member);
+                json.WriteNumber("snapshotIndex", last.SnapshotIndex);
+            })
+            : $"{member} serves again: {how}") + "\n");
+        return ExitCode.Ok;
+    }
+
+    private static string Describe(RepairProgress repair) => repair.Stage switch
+    {
+        "waiting" => "waits for the leader's state",
+        "receiving" => string.Create(CultureInfo.InvariantCulture, $"receives the leader's state, {repair.ReceivedBytes} of {repair.LengthBytes} bytes"),
+        "loading" => string.Create(CultureInfo.InvariantCulture, $"loads the leader's state of {repair.LengthBytes} bytes"),
+        "lifting" => "ends its quarantine",
+        _ => repair.Stage,
+    };
+}

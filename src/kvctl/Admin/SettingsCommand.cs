@@ -1,0 +1,110 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Admin;
+
+/// <summary><c>settings</c>: shows the cluster's settings; <c>settings set</c> changes some of them.</summary>
+internal static class SettingsCommand
+{
+    private static readonly (string Suffix, int Shift)[] SizeUnits = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40)];
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("settings", "Shows the cluster's settings, which are the same on every node. docs/http-api.md says what each means.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            Print(session, await session.Client.SettingsAsync(session.Consistency, cancellationToken));
+            return ExitCode.Ok;
+        });
+
+        var changes = new Argument<string[]>("NAME=VALUE")
+        {
+            Description = "A setting of docs/http-api.md and its new value: bytes as 1073741824 or 1GiB, times as 500ms, 10s, 5m or 1h.",
+            Arity = ArgumentArity.OneOrMore,
+        };
+        var set = new Command("set", "Changes one or more settings atomically, then shows them all.") { changes };
+        CommandRunner.SetAction(set, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            Print(session, await session.Client.ChangeSettingsAsync(Parse(session.Parsed.GetValue(changes) ?? []), cancellationToken));
+            return ExitCode.Ok;
+        });
+        command.Subcommands.Add(set);
+        return command;
+    }
+
+    /// <summary>Splits <c>NAME=VALUE</c>. Only the server knows which names and values are valid.</summary>
+    /// <exception cref="UsageException">An argument has another form, or a name comes twice.</exception>
+    private static Dictionary<string, string> Parse(string[] arguments)
+    {
+        Dictionary<string, string> changes = [];
+        foreach (string argument in arguments)
+        {
+            int equals = argument.IndexOf('=', StringComparison.Ordinal);
+            if (equals <= 0 || equals == argument.Length - 1)
+            {
+                throw new UsageException($"'{argument}' is not NAME=VALUE, such as quotaBytes=4GiB");
+            }
+
+            if (!changes.TryAdd(argument[..equals], ToBytes(argument[(equals + 1)..])))
+            {
+                throw new UsageException($"'{argument[..equals]}' is given twice");
+            }
+        }
+
+        return changes;
+    }
+
+    /// <exception cref="UsageException">The unit is one of those that mean 1000 to some and 1024 to others.</exception>
+    private static string ToBytes(string value)
+    {
+        string unit = value[value.TakeWhile(char.IsAsciiDigit).Count()..];
+        if (unit.Length < value.Length && unit is "K" or "M" or "G" or "T" or "KB" or "MB" or "GB" or "TB" or "kB" or "kb" or "mb" or "gb" or "tb")
+        {
+            throw new UsageException(
+                $"'{value}': write {value[..^unit.Length]}{char.ToUpperInvariant(unit[0])}iB; sizes are in KiB, MiB, GiB, TiB or plain bytes");
+        }
+
+        foreach ((string suffix, int shift) in SizeUnits)
+        {
+            if (value.EndsWith(suffix, StringComparison.Ordinal)
+                && long.TryParse(value.AsSpan(0, value.Length - suffix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out long number)
+                && number <= long.MaxValue >> shift)
+            {
+                return (number << shift).ToString(CultureInfo.InvariantCulture);
+            }
+        }
+
+        return value;
+    }
+
+    private static void Print(Session session, ClusterSettings settings)
+    {
+        if (session.IsJson)
+        {
+            session.Print(Json.Write(json => Write(json, settings)) + "\n");
+        }
+        else
+        {
+            Tables.Print(session.Io, ["setting", "value"], settings.All.Select(setting => new[] { setting.Key, setting.Value }));
+        }
+    }
+
+    private static void Write(Utf8JsonWriter json, ClusterSettings settings)
+    {
+        foreach ((string name, string value) in settings.All)
+        {
+            if (long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out long number))
+            {
+                json.WriteNumber(name, number);
+            }
+            else
+            {
+                json.WriteString(name, value);
+            }
+        }
+    }
+}

@@ -1,0 +1,149 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Globalization;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Admin;
+
+/// <summary><c>top</c>: shows the load of every member, again and again.</summary>
+internal static class TopCommand
+{
+    /// <summary>Moves the terminal's cursor to the top left, and clears what is below.</summary>
+    private static ReadOnlySpan<byte> ClearScreen => "\e[H\e[J"u8;
+
+    private static readonly string[] Headings = ["member", "role", "writes/s", "lag", "sync p50", "sync p99", "heap", "keys", "data", "health"];
+
+    /// <summary>The columns that a narrow terminal does without, the first one first.</summary>
+    private static readonly string[] Expendable = ["sync p50", "data", "keys", "heap", "lag"];
+
+    /// <summary>How long to count writes before the first table.</summary>
+    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1);
+
+    private static readonly string[] Units = ["B", "KiB", "MiB", "GiB", "TiB"];
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var interval = new Option<string>("--interval")
+        {
+            Description = "How often to ask the members, such as 500ms or 5s.",
+            HelpName = "DURATION",
+            DefaultValueFactory = _ => "1s",
+        };
+        var count = new Option<int?>("--count") { Description = "Stop after this many tables. Default: go on until you press Ctrl-C.", HelpName = "N" };
+        var command = new Command("top", "Shows every member's load, and keeps it up to date until you press Ctrl-C: writes per second, how far it is behind "
+            + "the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data.")
+        {
+            interval, count,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            if (session.IsJson)
+            {
+                throw new UsageException("top has no JSON; use kvctl status -o json, or /metrics");
+            }
+
+            int tables = session.Parsed.GetValue(count) ?? int.MaxValue;
+            if (tables < 1)
+            {
+                throw new UsageException($"--count must be at least 1, not {tables}");
+            }
+
+            TimeSpan pause = Durations.Parse("--interval", session.Parsed.GetValue(interval)!);
+            try
+            {
+                return await ShowAsync(session, pause, tables, cancellationToken);
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                // Ctrl-C is how this command ends.
+                return ExitCode.Ok;
+            }
+        });
+        return command;
+    }
+
+    private static async Task<int> ShowAsync(Session session, TimeSpan pause, int tables, CancellationToken cancellationToken)
+    {
+        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        if (!view.IsAnyoneThere)
+        {
+            session.Note("top: " + view.DescribeAbsence(session));
+            return ExitCode.Unavailable;
+        }
+
+        Dictionary<string, (long Revision, long At)> before = RevisionsIn(view);
+        for (int i = 1; ; i++)
+        {
+            await Task.Delay(i == 1 && pause > FirstPause ? FirstPause : pause, cancellationToken);
+            view = await ClusterView.TakeAsync(session, cancellationToken);
+            long now = Stopwatch.GetTimestamp();
+            if (session.Io.IsOutputTerminal)
+            {
+                session.Io.Output.Write(ClearScreen);
+            }
+
+            session.Print(string.Create(CultureInfo.InvariantCulture, $"{view.Headline}, {DateTime.Now:HH:mm:ss}\n"));
+            Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), Expendable);
+            if (i == tables)
+            {
+                return view.HasReachableLeader ? ExitCode.Ok : ExitCode.Unavailable;
+            }
+
+            before = RevisionsIn(view);
+        }
+    }
+
+    /// <summary>The store's revision on each node, and when that was.</summary>
+    private static Dictionary<string, (long Revision, long At)> RevisionsIn(ClusterView view)
+    {
+        long now = Stopwatch.GetTimestamp();
+        return view.Rows.Where(row => row.Status?.Keys is not null).DistinctBy(row => row.Address)
+            .ToDictionary(row => row.Address!, row => (row.Status!.Revision, now));
+    }
+
+    private static string[] Cells(MemberRow row, ClusterView view, Dictionary<string, (long Revision, long At)> before, long now)
+    {
+        NodeStatus? status = row.Status is { Role: not null } running ? running : null;
+        string writes = status?.Keys is not null && before.TryGetValue(row.Address ?? "", out (long Revision, long At) last)
+            ? Text((long)Math.Round(Math.Max(0, status.Revision - last.Revision) / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds))
+            : "";
+        return
+        [
+            row.Name ?? row.Address ?? "?",
+            status?.Role ?? row.Member?.Role ?? "",
+            writes,
+            Text(row.LagBehind(view.CommitIndex)),
+            Milliseconds(status?.SyncLatency?.P50Us),
+            Milliseconds(status?.SyncLatency?.P99Us),
+            Size(status?.Memory?.UsedBytes),
+            Text(status?.Keys),
+            Size(status?.Bytes),
+            row.Health,
+        ];
+    }
+
+    private static string Text(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "";
+
+    private static string Milliseconds(long? microseconds) =>
+        microseconds is { } some ? string.Create(CultureInfo.InvariantCulture, $"{some / 1000.0:0.0} ms") : "";
+
+    internal static string Size(long? bytes)
+    {
+        if (bytes is not { } size)
+        {
+            return "";
+        }
+
+        int unit = 0;
+        double number = size;
+        for (; number >= 1024 && unit < Units.Length - 1; unit++)
+        {
+            number /= 1024;
+        }
+
+        // Always equally wide, so that the table does not change while somebody reads it.
+        return string.Create(CultureInfo.InvariantCulture, $"{Math.Round(number, number < 10 && unit > 0 ? 1 : 0)} {Units[unit]}").PadRight("1023 MiB".Length);
+    }
+}

@@ -1,0 +1,88 @@
+using System.CommandLine;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Auth;
+
+/// <summary><c>auth enable</c>, <c>disable</c> and <c>status</c>, and <c>login</c>.</summary>
+internal static class AuthCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io) =>
+        new("auth", "Whether the cluster checks who may do what.")
+        {
+            CreateStatus(options, io),
+            CreateSwitch("enable", "Turns the checks on. First create a user with the role root: kvctl user add NAME --role root.", isOn: true, options, io),
+            CreateSwitch("disable", "Turns the checks off: then everybody may do everything.", isOn: false, options, io),
+        };
+
+    /// <summary>Makes <c>login</c>.</summary>
+    public static Command CreateLogin(GlobalOptions options, CommandIo io)
+    {
+        var name = new Argument<string>("NAME") { Description = "Your user name." };
+        var command = new Command("login", "Exchanges your password for a token, which later commands use for 12 hours.") { name };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            string user = session.Parsed.GetValue(name)!;
+            TokenInfo token = await session.Client.Auth.LogInAsync(user, Credentials.Password(io, $"Password of {user}: "), cancellationToken);
+            var file = ContextFile.Read(io);
+            file.SetToken(session.Endpoints, token.Token!);
+            file.Save();
+            session.Print(session.IsJson
+                ? Json.Write(json => json.WriteString("expires", token.Expires!.Value)) + "\n" : $"logged in as {user} until {token.Expires!.Value:u}\n");
+            if (session.HasCertificate)
+            {
+                session.Note("commands with a --cert, or with KVCTL_CERT, use that and not this login");
+            }
+
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    /// <summary>Makes <c>logout</c>.</summary>
+    public static Command CreateLogout(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("logout", "Forgets the token of kvctl login. To end all of a user's logins, change their password.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        {
+            var file = ContextFile.Read(io);
+            bool wasLoggedIn = file.RemoveTokens(session.Endpoints);
+            if (wasLoggedIn)
+            {
+                file.Save();
+            }
+
+            session.Note(wasLoggedIn ? "logged out" : "you were not logged in here");
+            return Task.FromResult(ExitCode.Ok);
+        });
+        return command;
+    }
+
+    private static Command CreateStatus(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("status", "Says whether the checks are on.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            Tell(session, await session.Client.Auth.IsEnabledAsync(cancellationToken));
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateSwitch(string name, string description, bool isOn, GlobalOptions options, CommandIo io)
+    {
+        var command = new Command(name, description);
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            await session.Client.Auth.SwitchAsync(isOn, cancellationToken);
+            Tell(session, isOn);
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static void Tell(Session session, bool isOn) => session.Print(session.IsJson
+        ? Json.Write(json => json.WriteBoolean("enabled", isOn)) + "\n"
+        : isOn ? "on: only what a role allows is allowed\n" : "off: everybody may do everything\n");
+}

@@ -1,0 +1,32 @@
+using System.CommandLine;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Auth;
+
+/// <summary><c>delete</c> for users, roles and tokens.</summary>
+internal static class Deletion
+{
+    /// <summary>Makes the command.</summary>
+    /// <param name="what">What it deletes.</param>
+    /// <param name="delete">Deletes one with that name; returns false if there is none.</param>
+    public static Command Create(string what, Func<AuthClient, string, CancellationToken, Task<bool>> delete, GlobalOptions options, CommandIo io)
+    {
+        var name = new Argument<string>("NAME") { Description = $"The {what}'s name." };
+        var command = new Command("delete", $"Deletes a {what}.") { name };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            string wanted = session.Parsed.GetValue(name)!;
+            if (!await delete(session.Client.Auth, wanted, cancellationToken))
+            {
+                session.Note($"there is no {what} '{wanted}'");
+                return ExitCode.NotFound;
+            }
+
+            session.Print(session.IsJson ? Json.Write(json => json.WriteString("name", wanted)) + "\n" : $"{wanted} deleted\n");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+}

@@ -1,0 +1,106 @@
+using System.CommandLine;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Auth;
+
+/// <summary><c>role list</c>, <c>set</c> and <c>delete</c>.</summary>
+internal static class RoleCommand
+{
+    private const string Keys = "A key, or a prefix with * after it: 'app/*'. May be given several times.";
+
+    public static Command Create(GlobalOptions options, CommandIo io) => new("role", "Roles: what users and tokens may do.")
+    {
+        CreateList(options, io),
+        CreateSet(options, io),
+        Deletion.Create("role", (client, name, cancellationToken) => client.DeleteRoleAsync(name, cancellationToken), options, io),
+    };
+
+    private static Command CreateList(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("list", "Lists the roles and their rights.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            IReadOnlyList<RoleInfo> roles = await session.Client.Auth.ListRolesAsync(cancellationToken);
+            if (session.IsJson)
+            {
+                session.Print(string.Concat(roles.Select(ToJson)));
+            }
+            else
+            {
+                Tables.Print(io, ["name", "keys", "cluster"], roles.Select(role => new[]
+                {
+                    role.Name,
+                    string.Join(", ", role.Permissions.Select(permission => $"{permission.Access} {KeysOf(permission)}")),
+                    string.Join(", ", role.Admin),
+                }));
+            }
+
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateSet(GlobalOptions options, CommandIo io)
+    {
+        var name = new Argument<string>("NAME") { Description = "The role's name." };
+        Option<string[]> read = Right("--read", $"Allows reading. {Keys}", "KEYS");
+        Option<string[]> write = Right("--write", $"Allows writing. {Keys}", "KEYS");
+        Option<string[]> both = Right("--readwrite", $"Allows both. {Keys}", "KEYS");
+        Option<string[]> admin = Right(
+            "--admin", "Allows work on the cluster: members, settings, auth, snapshot, metrics or faults. May be given several times.", "RIGHT");
+        var command = new Command("set", "Creates a role, or replaces all rights of one.") { name, read, write, both, admin };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            RolePermission[] permissions =
+            [
+                .. Permissions(session, read, "read"), .. Permissions(session, write, "write"), .. Permissions(session, both, "readwrite"),
+            ];
+            RoleInfo role = new() { Name = session.Parsed.GetValue(name)!, Permissions = permissions, Admin = session.Parsed.GetValue(admin) ?? [] };
+            await session.Client.Auth.PutRoleAsync(role, cancellationToken);
+            session.Print(session.IsJson ? ToJson(role) : $"{role.Name} saved\n");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Option<string[]> Right(string name, string description, string value) => new(name) { Description = description, HelpName = value };
+
+    private static IEnumerable<RolePermission> Permissions(Session session, Option<string[]> option, string access) =>
+        (session.Parsed.GetValue(option) ?? []).Select(keys => keys.IndexOf('*', StringComparison.Ordinal) switch
+        {
+            < 0 => new RolePermission { Access = access, Key = keys },
+            var star when star == keys.Length - 1 => new RolePermission { Access = access, Prefix = keys[..star] },
+            _ => throw new UsageException($"{option.Name} '{keys}': a * can only be at the end"),
+        });
+
+    private static string KeysOf(RolePermission permission) => permission.Key ?? (permission.Prefix is { } prefix ? prefix + "*" : null)
+        ?? permission.Key64 ?? (permission.Prefix64 is { } encoded ? encoded + "*" : null)
+        ?? $"{permission.Start ?? permission.Start64}..{permission.End ?? permission.End64}";
+
+    private static string ToJson(RoleInfo role) => Json.Write(json =>
+    {
+        json.WriteString("name", role.Name);
+        json.WriteStartArray("permissions");
+        foreach (RolePermission permission in role.Permissions)
+        {
+            json.WriteStartObject();
+            (string Name, string? Value)[] fields =
+            [
+                ("key", permission.Key), ("prefix", permission.Prefix), ("start", permission.Start), ("end", permission.End),
+                ("key64", permission.Key64), ("prefix64", permission.Prefix64), ("start64", permission.Start64), ("end64", permission.End64),
+                ("access", permission.Access),
+            ];
+            foreach ((string field, string? value) in fields)
+            {
+                Json.WriteOptional(json, field, value);
+            }
+
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+        Json.WriteTexts(json, "admin", role.Admin);
+    }) + "\n";
+}

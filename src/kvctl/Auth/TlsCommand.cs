@@ -1,0 +1,182 @@
+using System.CommandLine;
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Auth;
+
+/// <summary><c>tls init</c> and <c>tls client</c>: a small authority, and its certificates for nodes and users.</summary>
+internal static class TlsCommand
+{
+    private const int AuthorityYears = 10;
+
+    private const int MaxDays = 3650;
+
+    /// <summary>A certificate that a server can show.</summary>
+    private static readonly Oid ServerUse = new("1.3.6.1.5.5.7.3.1");
+
+    /// <summary>A certificate that a client can show.</summary>
+    private static readonly Oid ClientUse = new("1.3.6.1.5.5.7.3.2");
+
+    /// <summary>Clocks differ a little.</summary>
+    private static readonly TimeSpan ClockError = TimeSpan.FromHours(1);
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var hosts = new Option<string>("--hosts")
+        {
+            Description = "Names and IP addresses by which clients reach the nodes, separated by commas.",
+            DefaultValueFactory = _ => "localhost,127.0.0.1,::1",
+            HelpName = "HOST,…",
+        };
+        Command init = CreateIssuing(
+            "init", "A node's --name.",
+            "Makes an authority (ca.crt, ca.key) and two certificates for each node: NAME.crt for its clients, and NAME-peer.crt for the other nodes. Files "
+            + "that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a safe place: "
+            + "it can make certificates that the whole cluster trusts.",
+            options, io, (session, authority, directory, name, days) =>
+            {
+                Issue(session, authority, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerUse);
+                Issue(session, authority, Path.Combine(directory, name + "-peer"), name, [name], days, ServerUse, ClientUse);
+            });
+        init.Add(hosts);
+        return new Command("tls", "Certificates.")
+        {
+            init,
+            CreateIssuing(
+                "client", "The user's name.",
+                "Makes certificates for users and programs, NAME.crt, with the authority of kvctl tls init. No node can use them.",
+                options, io,
+                (session, authority, directory, name, days) => Issue(session, authority, Path.Combine(directory, name), name, [], days, ClientUse)),
+        };
+    }
+
+    private static Command CreateIssuing(string verb, string whose, string description, GlobalOptions options, CommandIo io,
+        Action<Session, X509Certificate2, string, string, int> issue)
+    {
+        var directory = new Argument<string>("DIRECTORY") { Description = "Where the files are; created if missing." };
+        var names = new Argument<string[]>("NAME") { Description = whose, Arity = ArgumentArity.OneOrMore };
+        var days = new Option<int>("--days") { Description = "How long the certificates are valid.", DefaultValueFactory = _ => 365, HelpName = "DAYS" };
+        var command = new Command(verb, description) { directory, names, days };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        {
+            int valid = session.Parsed.GetValue(days);
+            if (valid is < 1 or > MaxDays)
+            {
+                throw new UsageException($"--days must be from 1 to {MaxDays}, not {valid}");
+            }
+
+            Write(session, session.Parsed.GetValue(directory)!, session.Parsed.GetValue(names)!,
+                (authority, path, name) => issue(session, authority, path, name, valid));
+            return Task.FromResult(ExitCode.Ok);
+        });
+        return command;
+    }
+
+    private static void Write(Session session, string directory, string[] names, Action<X509Certificate2, string, string> issue)
+    {
+        try
+        {
+            Directory.CreateDirectory(directory);
+            using X509Certificate2 authority = Authority(directory);
+            foreach (string name in names)
+            {
+                if (Uri.CheckHostName(name) == UriHostNameType.Unknown)
+                {
+                    throw new UsageException($"'{name}' cannot be in a certificate: use letters, digits, dots and hyphens");
+                }
+
+                issue(authority, directory, name);
+            }
+
+            session.Print($"{Path.Combine(directory, "ca.crt")} and certificates for {string.Join(", ", names)}\n");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            throw new UsageException($"DIRECTORY '{directory}' cannot be used: {FileProblem.Of(directory, e)}");
+        }
+    }
+
+    private static X509Certificate2 Authority(string directory)
+    {
+        string path = Path.Combine(directory, "ca");
+        if (!File.Exists(path + ".crt"))
+        {
+            using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+            CertificateRequest request = new("CN=RaftStore authority", key, HashAlgorithmName.SHA256);
+            request.CertificateExtensions.Add(new X509BasicConstraintsExtension(
+                certificateAuthority: true, hasPathLengthConstraint: true, pathLengthConstraint: 0, critical: true));
+            request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
+            request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+            DateTimeOffset from = DateTimeOffset.UtcNow - ClockError;
+            using X509Certificate2 made = request.CreateSelfSigned(from, from.AddYears(AuthorityYears));
+            Save(path, made.ExportCertificatePem(), key);
+        }
+
+        try
+        {
+            return X509Certificate2.CreateFromPemFile(path + ".crt", path + ".key");
+        }
+        catch (ArgumentException)
+        {
+            throw new UsageException($"{path}.key is not the key of {path}.crt");
+        }
+    }
+
+    private static void Issue(Session session, X509Certificate2 authority, string path, string name, IEnumerable<string> hosts, int days, params Oid[] uses)
+    {
+        if (File.Exists(path + ".crt"))
+        {
+            session.Note($"tls: {path}.crt stays as it is. To replace it, delete it first");
+            return;
+        }
+
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256);
+        SubjectAlternativeNameBuilder alternatives = new();
+        foreach (string host in hosts)
+        {
+            if (IPAddress.TryParse(host, out IPAddress? address))
+            {
+                alternatives.AddIpAddress(address);
+            }
+            else
+            {
+                alternatives.AddDnsName(host);
+            }
+        }
+
+        if (hosts.Any())
+        {
+            request.CertificateExtensions.Add(alternatives.Build());
+        }
+
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([.. uses], critical: false));
+        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(authority, true, false));
+        DateTimeOffset until = DateTimeOffset.UtcNow.AddDays(days);
+        using X509Certificate2 made = request.Create(
+            authority, DateTimeOffset.UtcNow - ClockError, until < authority.NotAfter ? until : authority.NotAfter, RandomNumberGenerator.GetBytes(16));
+        Save(path, made.ExportCertificatePem(), key);
+    }
+
+    /// <summary>Writes the key first, readable by its owner alone. So a certificate never lacks its key.</summary>
+    private static void Save(string path, string certificate, ECDsa key)
+    {
+        FileStreamOptions secret = new() { Mode = FileMode.Create, Access = FileAccess.Write };
+        if (!OperatingSystem.IsWindows())
+        {
+            secret.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        using (StreamWriter writer = new(path + ".key", secret))
+        {
+            writer.WriteLine(key.ExportPkcs8PrivateKeyPem());
+        }
+
+        File.WriteAllText(path + ".crt", certificate + "\n");
+    }
+}

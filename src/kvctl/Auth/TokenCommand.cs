@@ -1,0 +1,63 @@
+using System.CommandLine;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Auth;
+
+/// <summary><c>token list</c>, <c>create</c> and <c>delete</c>.</summary>
+internal static class TokenCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io) => new("token", "Tokens for programs, which cannot type a password.")
+    {
+        CreateList(options, io),
+        CreateCreate(options, io),
+        Deletion.Create("token", (client, name, cancellationToken) => client.DeleteTokenAsync(name, cancellationToken), options, io),
+    };
+
+    private static Command CreateList(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("list", "Lists the tokens, but not their text.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            IReadOnlyList<TokenInfo> tokens = await session.Client.Auth.ListTokensAsync(cancellationToken);
+            if (session.IsJson)
+            {
+                session.Print(string.Concat(tokens.Select(ToJson)));
+            }
+            else
+            {
+                Tables.Print(io, ["name", "roles", "expires"],
+                    tokens.Select(token => new[] { token.Name, string.Join(", ", token.Roles), token.Expires is { } end ? $"{end:u}" : "never" }));
+            }
+
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateCreate(GlobalOptions options, CommandIo io)
+    {
+        var name = new Argument<string>("NAME") { Description = "What the token is for." };
+        var roles = new Option<string[]>("--role") { Description = "A role; may be given several times.", HelpName = "ROLE" };
+        var ttl = new Option<string?>("--ttl") { Description = "How long it lasts, such as 720h. Default: for ever.", HelpName = "DURATION" };
+        var command = new Command("create", "Makes a token and prints it. Nobody can look it up later.") { name, roles, ttl };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            TimeSpan? life = session.Parsed.GetValue(ttl) is { } text ? Durations.Parse("--ttl", text, Durations.MaxTtlHours) : null;
+            TokenInfo made = await session.Client.Auth.MakeTokenAsync(
+                session.Parsed.GetValue(name)!, session.Parsed.GetValue(roles) ?? [], life, cancellationToken);
+            session.Print(session.IsJson ? ToJson(made) : made.Token + "\n");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static string ToJson(TokenInfo token) => Json.Write(json =>
+    {
+        json.WriteString("name", token.Name);
+        Json.WriteTexts(json, "roles", token.Roles);
+        Json.WriteOptional(json, "expires", token.Expires?.ToString("O"));
+        Json.WriteOptional(json, "token", token.Token);
+    }) + "\n";
+}

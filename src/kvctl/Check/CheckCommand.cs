@@ -1,0 +1,187 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary><c>check</c>: runs clients against all nodes, injects faults if asked to, and checks every answer.</summary>
+internal static class CheckCommand
+{
+    private const string DefaultScript = "scripts/cluster.sh";
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var duration = Setting("--duration", "DURATION", "30s", "How long the clients run.");
+        var chaos = new Option<string?>("--chaos")
+        {
+            Description = "Faults to inject: kill, pause, partition, oneway, delay, stall. The last four need nodes with --enable-fault-injection.",
+            HelpName = "FAULT,…",
+        };
+        var script = Setting(
+            "--cluster-script",
+            "FILE",
+            DefaultScript,
+            "The script that kill and pause use. It is called with kill, start, pause or resume, and a node's name.");
+        var seed = new Option<int?>("--seed") { Description = "The seed for the random choices. Default: a new one each time.", HelpName = "N" };
+        var clients = Setting("--clients", "N", 64, "Number of clients. Each has one request at a time.");
+        var keys = Setting("--keys", "N", 10, "Number of keys that are written repeatedly.");
+        var rate = Setting("--rate", "N", 0, "The most requests per second; 0 for no limit.");
+        var maxOperations = Setting(
+            "--max-operations", "N", CheckRunOptions.DefaultMaxOperations, "End the run after this many operations. Each takes about 300 bytes of memory.");
+        var patience = Setting(
+            "--request-timeout", "DURATION", "2s", "How long a client waits for an answer. After that, the outcome of a write is unknown.");
+        var report = Setting("--report", "FILE", "check-report.html", "The HTML report to write.");
+        var keep = new Option<bool>("--keep-keys") { Description = "Keep the keys that the check wrote under check/." };
+        var command = new Command("check",
+            "Checks that the cluster is linearizable: runs concurrent clients against all nodes, records every answer, then looks for an order of the "
+            + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
+        {
+            duration, chaos, script, seed, clients, keys, rate, maxOperations, patience, report, keep,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        {
+            ParseResult parsed = session.Parsed;
+            var checkOptions = new CheckRunOptions
+            {
+                Duration = Durations.Parse("--duration", parsed.GetValue(duration)!),
+                Tls = session.Tls,
+                Authorization = session.Authorization,
+                Faults = ParseFaults(parsed.GetValue(chaos)),
+                Seed = parsed.GetValue(seed) ?? Random.Shared.Next(1, 1_000_000),
+                Clients = InRange("--clients", parsed.GetValue(clients), 1, 1000),
+                Keys = InRange("--keys", parsed.GetValue(keys), 1, 1000),
+                Rate = InRange("--rate", parsed.GetValue(rate), 0, 1_000_000),
+                MaxOperations = InRange("--max-operations", parsed.GetValue(maxOperations), 1, 1_000_000_000),
+                RequestTimeout = Durations.Parse("--request-timeout", parsed.GetValue(patience)!),
+                ReportPath = parsed.GetValue(report)!,
+                KeepsKeys = parsed.GetValue(keep),
+                Prefix = string.Create(CultureInfo.InvariantCulture, $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/"),
+                CommandLine = "kvctl " + string.Join(' ', parsed.Tokens.Select(token => token.Value)),
+            };
+            return RunAsync(session, checkOptions.NeedsScript ? checkOptions with { ScriptPath = FindScript(parsed.GetValue(script)!) } : checkOptions,
+                cancellationToken);
+        });
+        return command;
+    }
+
+    private static Option<T> Setting<T>(string name, string helpName, T usual, string description) =>
+        new(name) { Description = description, HelpName = helpName, DefaultValueFactory = _ => usual };
+
+    private static async Task<int> RunAsync(Session session, CheckRunOptions options, CancellationToken cancellationToken)
+    {
+        RequireWritable(options.ReportPath);
+        ClusterStatus cluster = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
+        if (string.IsNullOrEmpty(cluster.Leader))
+        {
+            session.Note("check: there is no leader, so every request would be refused; kvctl status shows which nodes are down");
+            return ExitCode.Unavailable;
+        }
+
+        CheckMembers members = MembersOf(cluster, session);
+        IReadOnlyList<CheckNode> nodes = members.Nodes;
+        session.Note(
+            string.Create(CultureInfo.InvariantCulture,
+            $"check: {nodes.Count} {(nodes.Count == 1 ? "node" : "nodes")} ({string.Join(", ", nodes.Select(node => node.Name))}), {options.Clients} "
+            + $"clients, seed {options.Seed}, keys under {options.Prefix}"));
+        CheckSummary summary = await new CheckRun(session, options, members).RunAsync(cancellationToken);
+        await File.WriteAllTextAsync(options.ReportPath, CheckReport.ToPage(summary), new UTF8Encoding(false), CancellationToken.None);
+        session.Print(session.IsJson ? CheckReport.ToJson(summary) + "\n" : CheckReport.ToText(summary));
+        if (summary.CountOf(Verification.OperationOutcome.Ok) == 0)
+        {
+            session.Note("check: no request was answered, so nothing was checked");
+            return ExitCode.Unavailable;
+        }
+
+        // A script that asked for faults must not take a calm run for proof.
+        return !summary.IsGood ? ExitCode.CheckFailed : summary.LacksFaults ? ExitCode.Unavailable : ExitCode.Ok;
+    }
+
+    /// <summary>All members, learners too, as one endpoint lists them. Those without a known client address are only reported.</summary>
+    private static CheckMembers MembersOf(ClusterStatus cluster, Session session)
+    {
+        List<CheckNode> nodes = [];
+        List<CheckLeftOut> leftOut = [];
+        foreach (ClusterMember member in cluster.Members)
+        {
+            if (!IsPlain(member.Name))
+            {
+                throw new UsageException($"the cluster names a member '{Escape.Line(member.Name)}', which is not a safe argument for a script");
+            }
+
+            bool isLearner = member.Role == "learner";
+            if (Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? endpoint))
+            {
+                nodes.Add(new CheckNode(member.Name, endpoint, isLearner));
+            }
+            else
+            {
+                leftOut.Add(new CheckLeftOut(member.Name, isLearner));
+                session.Note($"check: {leftOut[^1].Words}");
+            }
+        }
+
+        return nodes.Count > 0 ? new CheckMembers(nodes, leftOut) : throw new UsageException("no member's client address is known");
+    }
+
+    /// <summary>Only letters, digits, <c>-</c>, <c>_</c> and <c>.</c>: no script mistakes that for an option or a command.</summary>
+    private static bool IsPlain(string name) => name.Length > 0 && char.IsAsciiLetterOrDigit(name[0])
+        && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
+
+    private static List<FaultKind> ParseFaults(string? text)
+    {
+        List<FaultKind> faults = [];
+        foreach (string part in text?.Split(',', StringSplitOptions.TrimEntries) ?? [])
+        {
+            faults.Add(part switch
+            {
+                "kill" => FaultKind.Kill,
+                "pause" => FaultKind.Pause,
+                "partition" => FaultKind.Partition,
+                "oneway" => FaultKind.OneWay,
+                "delay" => FaultKind.Delay,
+                "stall" => FaultKind.Stall,
+                _ => throw new UsageException($"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall"),
+            });
+        }
+
+        return faults;
+    }
+
+    /// <summary>The named script. The default one is also looked for in the checkout that this program was built in.</summary>
+    private static string FindScript(string path)
+    {
+        if (File.Exists(path))
+        {
+            return Path.GetFullPath(path);
+        }
+
+        for (DirectoryInfo? directory = new(AppContext.BaseDirectory); directory is not null && path == DefaultScript; directory = directory.Parent)
+        {
+            if (File.Exists(Path.Combine(directory.FullName, path)))
+            {
+                return Path.Combine(directory.FullName, path);
+            }
+        }
+
+        throw new UsageException($"--cluster-script '{path}' does not exist; --chaos kill and pause need it");
+    }
+
+    /// <summary>Fails before the run, not after it, if the report cannot be written.</summary>
+    private static void RequireWritable(string path)
+    {
+        try
+        {
+            using FileStream file = new(path, FileMode.OpenOrCreate, FileAccess.Write);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new UsageException($"--report '{path}' cannot be written: {FileProblem.Of(path, exception)}");
+        }
+    }
+
+    private static int InRange(string option, int value, int min, int max) =>
+        value >= min && value <= max ? value : throw new UsageException($"{option} {value} is not between {min} and {max}");
+}

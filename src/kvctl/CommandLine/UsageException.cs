@@ -1,4 +1,0 @@
-namespace RaftStore.Kvctl.CommandLine;
-
-/// <summary>The command line is not valid. The message says why, in one line.</summary>
-internal sealed class UsageException(string message) : Exception(message);

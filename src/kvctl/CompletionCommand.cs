@@ -1,0 +1,65 @@
+using System.CommandLine;
+using System.CommandLine.Completions;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl;
+
+/// <summary><c>completion SHELL</c>: prints a script that lets a shell complete the arguments of <c>kvctl</c>. The script asks <c>kvctl</c> itself, with
+/// <see cref="Directive"/> and what is typed so far.</summary>
+internal static class CompletionCommand
+{
+    /// <summary>Instead of a command: prints the words that can follow.</summary>
+    public const string Directive = "[suggest]";
+
+    private const string Bash = """
+        _kvctl() {
+          local word=${COMP_WORDS[COMP_CWORD]}
+          mapfile -t COMPREPLY < <(compgen -W "$(kvctl "[suggest]" "${COMP_LINE:0:COMP_POINT}" 2>/dev/null)" -- "$word")
+        }
+        complete -o default -F _kvctl kvctl
+        """;
+
+    private const string Zsh = """
+        _kvctl() {
+          local -a words_found
+          words_found=("${(@f)$(kvctl "[suggest]" "${BUFFER[1,CURSOR]}" 2>/dev/null)}")
+          compadd -- $words_found
+        }
+        compdef _kvctl kvctl
+        """;
+
+    private const string Fish = """
+        complete -c kvctl -a '(kvctl "[suggest]" (commandline -cp) 2>/dev/null)'
+        """;
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var shell = new Argument<string>("SHELL") { Description = "bash, zsh or fish." };
+        shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
+        var command = new Command(
+            "completion",
+            "Prints a script that makes Tab complete the commands and options of kvctl. For bash, add this line to ~/.bashrc:\n\n"
+            + "  source <(kvctl completion bash)")
+        { shell };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        {
+            string script = session.Parsed.GetValue(shell) switch { "bash" => Bash, "zsh" => Zsh, _ => Fish };
+            session.Io.Output.Write(System.Text.Encoding.UTF8.GetBytes(script + "\n"));
+            return Task.FromResult(ExitCode.Ok);
+        });
+        return command;
+    }
+
+    /// <summary>Prints what can follow, a word a line.</summary>
+    /// <param name="typed">The line up to the cursor, with the program's name.</param>
+    public static void Suggest(RootCommand root, string typed, CommandIo io)
+    {
+        int program = typed.IndexOf(' ', StringComparison.Ordinal);
+        string rest = program < 0 ? "" : typed[(program + 1)..];
+        foreach (CompletionItem item in root.Parse(rest).GetCompletions(rest.Length))
+        {
+            io.Output.Write(System.Text.Encoding.UTF8.GetBytes((item.InsertText ?? item.Label) + "\n"));
+        }
+    }
+}

@@ -1,0 +1,130 @@
+using System.CommandLine;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Contexts;
+
+/// <summary><c>context add</c>, <c>use</c>, <c>list</c> and <c>remove</c>: clusters by name, so that nobody types their addresses.</summary>
+internal static class ContextCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io) =>
+        new("context", "Saves clusters by name. Without --endpoints or KVCTL_ENDPOINTS, kvctl talks to the one in use.")
+        {
+            CreateAdd(options, io),
+            CreateChange("use", "Makes a saved cluster the one that kvctl talks to.", options, io, Use),
+            CreateList(options, io),
+            CreateChange("remove", "Forgets a saved cluster. The cluster itself is not touched.", options, io, Remove),
+        };
+
+    private static Command CreateAdd(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> name = Name();
+        var command = new Command("add", "Saves the cluster at --endpoints, with its id if it answers. The first one saved is in use at once.") { name };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            if (!session.EndpointsAreGiven || session.IsContext)
+            {
+                throw new UsageException("where is the cluster? Add --endpoints URL,…");
+            }
+
+            ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+            if (view.Strangers.Count > 0)
+            {
+                throw new UsageException($"{view.Strangers[0].Address} belongs to another cluster, {view.Strangers[0].ClusterId}; nothing was saved");
+            }
+
+            string added = session.Parsed.GetValue(name)!;
+            ContextFile file = ContextFile.Read(io);
+            string endpoints = string.Join(',', session.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)));
+            string? authorities = options.Authorities(session.Parsed, io) is { } path ? Path.GetFullPath(path) : null;
+            file.Set(added, new SavedContext(endpoints, view.ClusterId, authorities));
+            file.Current ??= added;
+            file.Save();
+            session.Note(view.ClusterId is { } id
+                ? $"saved {added}: cluster {id}" : $"saved {added} without the cluster's id, because no node answered; add it again later to save the id");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateList(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("list", "Lists the saved clusters.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        {
+            ContextFile file = ContextFile.Read(io);
+            if (session.IsJson)
+            {
+                session.Print(Json.Write(json =>
+                {
+                    Json.WriteOptional(json, "current", file.Current);
+                    json.WriteStartObject("contexts");
+                    foreach (string name in file.Names)
+                    {
+                        json.WriteStartObject(name);
+                        json.WriteString("endpoints", file.Get(name).Endpoints);
+                        Json.WriteOptional(json, "clusterId", file.Get(name).ClusterId);
+                        Json.WriteOptional(json, "cacert", file.Get(name).Authorities);
+                        json.WriteEndObject();
+                    }
+
+                    json.WriteEndObject();
+                }) + "\n");
+            }
+            else if (file.Names.Count == 0)
+            {
+                session.Note("no cluster is saved; save one with kvctl context add NAME --endpoints URL,…");
+            }
+            else
+            {
+                Tables.Print(io, ["name", "in use", "cluster", "endpoints"], file.Names.Select(name => new[]
+                {
+                    name,
+                    name == file.Current ? "yes" : "",
+                    file.Get(name).ClusterId ?? "any",
+                    file.Get(name).Endpoints.Replace(",", ", ", StringComparison.Ordinal),
+                }));
+            }
+
+            return Task.FromResult(ExitCode.Ok);
+        });
+        return command;
+    }
+
+    /// <summary>A command that changes one saved cluster, and says what it did.</summary>
+    private static Command CreateChange(string verb, string description, GlobalOptions options, CommandIo io, Func<ContextFile, string, string> change)
+    {
+        Argument<string> name = Name();
+        var command = new Command(verb, description) { name };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        {
+            ContextFile file = ContextFile.Read(io);
+            string done = change(file, session.Parsed.GetValue(name)!);
+            file.Save();
+            session.Note(done);
+            if (file.Current is not null && io.Environment("KVCTL_ENDPOINTS") is { Length: > 0 })
+            {
+                session.Note("KVCTL_ENDPOINTS is set, and counts more: unset it, or name the cluster with --context");
+            }
+
+            return Task.FromResult(ExitCode.Ok);
+        });
+        return command;
+    }
+
+    private static string Use(ContextFile file, string name)
+    {
+        SavedContext context = file.Get(name);
+        file.Current = name;
+        return $"in use: {name} ({context.Endpoints})";
+    }
+
+    private static string Remove(ContextFile file, string name)
+    {
+        file.Get(name);
+        file.Remove(name);
+        return $"removed {name}";
+    }
+
+    private static Argument<string> Name() => new("NAME") { Description = "The name of the saved cluster, such as prod." };
+}

@@ -1,0 +1,49 @@
+using System.CommandLine;
+using System.Globalization;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary><c>compact REV</c>: drops the history before a revision.</summary>
+internal static class CompactCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var revision = new Argument<long>("REV") { Description = "The oldest revision that stays readable." };
+        var command = new Command("compact", "Drops the history before a revision. The present values stay.") { revision };
+        command.Aliases.Add("compaction");
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            long target = session.Parsed.GetValue(revision);
+            if (target < 0)
+            {
+                throw new UsageException($"REV must be at least 0, not {target}");
+            }
+
+            long present;
+            try
+            {
+                present = await session.Client.CompactAsync(target, cancellationToken);
+            }
+            catch (RaftStoreException e) when (e.Status == 410)
+            {
+                // That history is dropped already, perhaps because the same command ran before.
+                session.Print(session.IsJson ? Json.Write(json => json.WriteBoolean("alreadyCompacted", true)) + "\n"
+                    : string.Create(CultureInfo.InvariantCulture, $"the history before revision {target} was dropped already\n"));
+                return ExitCode.Ok;
+            }
+
+            session.Print(session.IsJson
+                ? Json.Write(json =>
+                {
+                    json.WriteNumber("revision", present);
+                    json.WriteNumber("compactedRevision", target);
+                }) + "\n"
+                : string.Create(CultureInfo.InvariantCulture, $"revisions {target} to {present} can be read\n"));
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+}

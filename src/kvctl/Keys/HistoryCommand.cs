@@ -1,0 +1,151 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary><c>history KEY</c>: the past values of one key, newest first.</summary>
+internal static class HistoryCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var key = new Argument<string>("KEY") { Description = "The key." };
+        var limit = new Option<long?>("--limit") { Description = "Stop after this many lines.", HelpName = "N" };
+        var command = new Command(
+            "history",
+            "Prints the past values of a key, newest first. Each line is a revision, a version and the value, or a revision and 'deleted'.")
+        {
+            key, limit,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        {
+            long limitValue = session.Parsed.GetValue(limit) ?? long.MaxValue;
+            if (limitValue < 1)
+            {
+                throw new UsageException($"--limit must be at least 1, not {limitValue}");
+            }
+
+            string name = session.Parsed.GetValue(key)!;
+            IAsyncEnumerable<Step> steps = WalkAsync(session, Session.KeyBytes("key", name), cancellationToken);
+            return session.IsJson ? PrintJsonAsync(session, steps, limitValue) : PrintTextAsync(session, steps, limitValue, name);
+        });
+        return command;
+    }
+
+    private static async Task<int> PrintTextAsync(Session session, IAsyncEnumerable<Step> steps, long limit, string key)
+    {
+        long count = 0;
+        await foreach (Step step in steps)
+        {
+            if (step.Compacted)
+            {
+                session.Note("older history was compacted");
+                break;
+            }
+
+            session.Print(step.Item is { } item
+                ? string.Create(CultureInfo.InvariantCulture, $"{item.ModRevision}\t{item.Version}\t{Escape.Line(item.Value.Span)}\n")
+                : string.Create(CultureInfo.InvariantCulture, $"{step.DeletedRevision}\tdeleted\n"));
+            if (++count == limit)
+            {
+                return ExitCode.Ok;
+            }
+        }
+
+        if (count > 0)
+        {
+            return ExitCode.Ok;
+        }
+
+        session.Note($"no such key: {Escape.Line(key)}");
+        return ExitCode.NotFound;
+    }
+
+    private static async Task<int> PrintJsonAsync(Session session, IAsyncEnumerable<Step> steps, long limit)
+    {
+        await using Utf8JsonWriter json = Json.To(session.Io.Output);
+        long count = 0;
+        bool isCompacted = false;
+        json.WriteStartObject();
+        json.WriteStartArray("versions");
+        await foreach (Step step in steps)
+        {
+            isCompacted = step.Compacted;
+            if (isCompacted)
+            {
+                break;
+            }
+
+            json.WriteStartObject();
+            if (step.Item is { } item)
+            {
+                Json.WriteItem(json, item);
+            }
+            else
+            {
+                json.WriteNumber("modRevision", step.DeletedRevision);
+                json.WriteBoolean("deleted", true);
+            }
+
+            json.WriteEndObject();
+            await json.FlushAsync();
+            if (++count == limit)
+            {
+                break;
+            }
+        }
+
+        json.WriteEndArray();
+        json.WriteBoolean("compacted", isCompacted);
+        json.WriteEndObject();
+        await json.FlushAsync();
+        session.Print("\n");
+        return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
+    }
+
+    /// <summary>Reads a version, then the key just before that version was written, and so on, until the key did not exist or history is
+    /// compacted.</summary>
+    private static async IAsyncEnumerable<Step> WalkAsync(Session session, ReadOnlyMemory<byte> key,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        long? revision = null;
+        while (true)
+        {
+            GetResult? result = await ReadAsync(session, key, revision, cancellationToken);
+            if (result is null)
+            {
+                yield return new Step(null, 0, Compacted: true);
+                yield break;
+            }
+
+            long made = result.Item?.ModRevision ?? result.DeletedRevision ?? 0;
+            if (made == 0)
+            {
+                yield break;
+            }
+
+            yield return new Step(result.Item, result.Item is null ? made : 0, Compacted: false);
+            revision = made - 1;
+        }
+    }
+
+    /// <summary>The key at a revision; null if that is compacted.</summary>
+    private static async Task<GetResult?> ReadAsync(Session session, ReadOnlyMemory<byte> key, long? revision, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await session.Client.GetAsync(key, new ReadOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
+        }
+        catch (RaftStoreException e) when (e.Status == 410 && revision is not null)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>One step into the past: a version, or the revision that deleted the key, or the end of what can be read.</summary>
+    private sealed record Step(KvItem? Item, long DeletedRevision, bool Compacted);
+}

@@ -1,0 +1,148 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary><c>list [PREFIX]</c>: keys and values in byte order, all of one revision.</summary>
+internal static class ListCommand
+{
+    public static Command Create(GlobalOptions globals, CommandIo io)
+    {
+        var prefix = new Argument<string?>("PREFIX") { Description = "List the keys that begin with this. Default: all.", Arity = ArgumentArity.ZeroOrOne };
+        var prefixOption = new Option<string?>("--prefix") { Description = "The same as PREFIX.", HelpName = "P" };
+        var start = new Option<string?>("--start") { Description = "Begin with this key, or the next one after it.", HelpName = "KEY" };
+        var end = new Option<string?>("--end") { Description = "Stop before this key.", HelpName = "KEY" };
+        var reverse = new Option<bool>("--reverse") { Description = "List the last key first." };
+        var limit = new Option<long?>("--limit") { Description = "Stop after this many keys.", HelpName = "N" };
+        var keysOnly = new Option<bool>("--keys-only") { Description = "Leave out the values." };
+        var count = new Option<bool>("--count") { Description = "Print only how many keys there are." };
+        var revision = new Option<long?>("--revision") { Description = "List the keys as of this revision of the store.", HelpName = "N" };
+        var command = new Command(
+            "list",
+            "Lists keys and values in byte order, all as of one revision. Each line is a key, a tab and its value, with control characters escaped.")
+        {
+            prefix, prefixOption, start, end, reverse, limit, keysOnly, count, revision,
+        };
+        command.Aliases.Add("ls");
+        CommandRunner.SetAction(command, isWrite: false, globals, io, (session, cancellationToken) =>
+        {
+            ParseResult parsed = session.Parsed;
+            long? limitValue = parsed.GetValue(limit);
+            long? past = parsed.GetValue(revision);
+            if (limitValue < 1 || past < 0)
+            {
+                throw new UsageException(past < 0 ? $"--revision must be at least 0, not {past}" : $"--limit must be at least 1, not {limitValue}");
+            }
+
+            KeyRange range = Range(parsed.GetValue(prefix), parsed.GetValue(prefixOption), parsed.GetValue(start), parsed.GetValue(end));
+            var options = new ListOptions
+            {
+                KeysOnly = parsed.GetValue(keysOnly),
+                Consistency = session.Consistency,
+                Revision = past,
+                Reverse = parsed.GetValue(reverse),
+                Limit = limitValue,
+            };
+            return parsed.GetValue(count)
+                ? CountAsync(session, range, past, cancellationToken) : ListAsync(session, range, options, cancellationToken);
+        });
+        return command;
+    }
+
+    private static async Task<int> ListAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return session.IsJson
+                ? await ListJsonAsync(session, range, options, cancellationToken)
+                : await ListTextAsync(session, range, options, cancellationToken);
+        }
+        catch (RaftStoreException e) when (e.Status == 410 && options.Revision is null)
+        {
+            session.Note("list: incomplete: its revision was compacted while it ran. Run it again");
+            return ExitCode.Unavailable;
+        }
+    }
+
+    private static KeyRange Range(string? prefix, string? prefixOption, string? start, string? end)
+    {
+        if ((prefix ?? prefixOption) is not { } common)
+        {
+            byte[] first = Session.KeyBytes("start", start ?? "");
+            byte[] stop = Session.KeyBytes("end", end ?? "");
+            return stop.Length == 0 || first.AsSpan().SequenceCompareTo(stop) < 0 ? KeyRange.Between(first, stop)
+                : throw new UsageException("--start must come before --end; to list the last key first, add --reverse");
+        }
+
+        return (prefix is not null && prefixOption is not null) || start is not null || end is not null
+            ? throw new UsageException("give either a prefix, or --start and --end") : KeyRange.Prefix(Session.KeyBytes("prefix", common));
+    }
+
+    private static async Task<int> CountAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)
+    {
+        long count = await session.Client.CountAsync(range, new ListOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
+        session.Print((session.IsJson ? Json.Write(json => json.WriteNumber("count", count)) : count.ToString(CultureInfo.InvariantCulture)) + "\n");
+        return ExitCode.Ok;
+    }
+
+    private static async Task<int> ListTextAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
+    {
+        await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
+        {
+            var text = new StringBuilder();
+            foreach (KvItem item in page.Items)
+            {
+                text.Append(Escape.Line(item.Key.Span));
+                if (!options.KeysOnly)
+                {
+                    text.Append('\t').Append(Escape.Line(item.Value.Span));
+                }
+
+                text.Append('\n');
+            }
+
+            session.Print(text.ToString());
+        }
+
+        return ExitCode.Ok;
+    }
+
+    private static async Task<int> ListJsonAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
+    {
+        await using Utf8JsonWriter json = Json.To(session.Io.Output);
+        long count = 0;
+        bool isFirst = true;
+        await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
+        {
+            if (isFirst)
+            {
+                json.WriteStartObject();
+                json.WriteNumber("revision", page.Revision);
+                json.WriteStartArray("items");
+                isFirst = false;
+            }
+
+            foreach (KvItem item in page.Items)
+            {
+                json.WriteStartObject();
+                Json.WriteItem(json, item, withValue: !options.KeysOnly);
+                json.WriteEndObject();
+                count++;
+            }
+
+            await json.FlushAsync(cancellationToken);
+        }
+
+        json.WriteEndArray();
+        json.WriteNumber("count", count);
+        json.WriteEndObject();
+        await json.FlushAsync(cancellationToken);
+        session.Print("\n");
+        return ExitCode.Ok;
+    }
+}

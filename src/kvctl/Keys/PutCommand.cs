@@ -1,0 +1,131 @@
+using System.CommandLine;
+using RaftStore.Client;
+using RaftStore.Kvctl.Leases;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary><c>put KEY VALUE</c>: writes a key.</summary>
+internal static class PutCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var key = new Argument<string>("KEY") { Description = "The key." };
+        var value = new Argument<string?>("VALUE")
+        {
+            Description = "The value. - reads it from standard input, byte for byte.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var file = new Option<string?>("--file", "-f") { Description = "Read the value from this file, byte for byte.", HelpName = "FILE" };
+        var ifRevision = new Option<long?>(
+            "--if-revision")
+        { Description = "Only if this revision was the last to change the key; 0: only if the key does not exist.", HelpName = "N" };
+        var ifAbsent = new Option<bool>("--if-absent") { Description = "Only if the key does not exist." };
+        var prev = new Option<bool>("--prev") { Description = "Print the value that was replaced." };
+        var ttl = new Option<string?>("--ttl") { Description = "Delete the key after this time, such as 30s, unless it is written again.", HelpName = "TIME" };
+        var lease = new Option<long?>("--lease") { Description = "Delete the key when this lease ends; see lease grant.", HelpName = "ID" };
+        var once = new Option<string?>("--idempotency-key")
+        {
+            Description = "Write it only once, however often you repeat this command with the same key in 10 minutes.",
+            HelpName = "KEY",
+        };
+        var command = new Command("put", "Writes a key. Exit code 0 means that a majority has the value on disk.") { key, value, file, ifRevision,
+            ifAbsent, prev, ttl, lease, once };
+        command.Aliases.Add("set");
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            WriteCondition condition = Condition(session.Parsed.GetValue(ifRevision), session.Parsed.GetValue(ifAbsent));
+            byte[] keyBytes = Session.KeyBytes("key", session.Parsed.GetValue(key)!);
+            string? text = session.Parsed.GetValue(value);
+            byte[] bytes = (text, session.Parsed.GetValue(file)) switch
+            {
+                (null, { } path) => await InputFile.ReadAsync("the value", "--file", path, cancellationToken),
+                ("-", null) => await InputFile.ReadAsync("the value", io.Input, cancellationToken),
+                ({ } given, null) => Session.Utf8Bytes("value", given),
+                (null, null) => throw new UsageException("VALUE is missing: - reads it from standard input, --file FILE from a file"),
+                _ => throw new UsageException("give either a VALUE or --file, not both"),
+            };
+            if (text is ['@', .. var name] && File.Exists(name))
+            {
+                session.Note($"put: the value is the text '{text}'; to store the file's content, use --file {name}");
+            }
+
+            var putOptions = new PutOptions
+            {
+                Condition = condition,
+                WithPrevious = session.Parsed.GetValue(prev),
+                Ttl = session.Parsed.GetValue(ttl) is { } time ? Durations.Parse("--ttl", time, Durations.MaxTtlHours) : null,
+                IdempotencyKey = session.Parsed.GetValue(once),
+                Lease = session.Parsed.GetValue(lease) is { } id ? LeaseCommand.CheckId("--lease", id) : null,
+            };
+            if (putOptions is { Ttl: not null, Lease: not null })
+            {
+                throw new UsageException("give either --ttl or --lease, not both: a lease has its own time to live");
+            }
+
+            PutResult result = await session.Client.PutAsync(keyBytes, bytes, putOptions, cancellationToken);
+            return Report(session, putOptions, result);
+        });
+        return command;
+    }
+
+    private static WriteCondition Condition(long? ifRevision, bool ifAbsent) => (ifRevision, ifAbsent) switch
+    {
+        (not null, true) => throw new UsageException("give either --if-revision or --if-absent, not both"),
+        ( < 0, _) => throw new UsageException($"--if-revision {ifRevision} is negative"),
+        ({ } revision, _) => WriteCondition.IfRevision(revision),
+        (null, true) => WriteCondition.IfAbsent,
+        (null, false) => WriteCondition.None,
+    };
+
+    private static int Report(Session session, PutOptions options, PutResult result)
+    {
+        if (session.IsJson)
+        {
+            session.Print(Json.Write(json =>
+            {
+                json.WriteBoolean("applied", result.Applied);
+                json.WriteNumber("revision", result.Revision);
+                if (!result.Applied)
+                {
+                    Json.WriteOptional(json, "currentModRevision", result.CurrentModRevision);
+                    return;
+                }
+
+                json.WriteNumber("version", result.Version);
+                if (options.WithPrevious && result.Previous is { } previous)
+                {
+                    json.WriteStartObject("prev");
+                    Json.WriteItem(json, previous);
+                    json.WriteEndObject();
+                }
+                else if (options.WithPrevious)
+                {
+                    json.WriteNull("prev");
+                }
+            }) + "\n");
+        }
+        else if (result.Applied)
+        {
+            session.Print($"revision {result.Revision}, version {result.Version}\n");
+            if (options.WithPrevious)
+            {
+                session.Print(result.Previous is { } previous ? $"previous {Escape.Line(previous.Value.Span)}\n" : "previous (none)\n");
+            }
+        }
+
+        if (result.Applied)
+        {
+            return ExitCode.Ok;
+        }
+
+        session.Note("not applied: the condition does not hold" + result.CurrentModRevision switch
+        {
+            null => "",
+            0 => " (the key does not exist)",
+            { } revision => $" (the key is at revision {revision})",
+        });
+        return ExitCode.ConditionFailed;
+    }
+}

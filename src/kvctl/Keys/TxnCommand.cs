@@ -1,0 +1,50 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Json;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary><c>txn FILE</c>: carries out a transaction that is written as the HTTP API's JSON.</summary>
+internal static class TxnCommand
+{
+    private const string Example = """
+        {"encoding":"utf8",
+         "compare":[{"key":"stock","target":"value","op":"=","value":"1"}],
+         "success":[{"put":{"key":"stock","value":"0"}}],
+         "failure":[{"get":{"key":"stock"}}]}
+        """;
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var file = new Argument<string>("FILE") { Description = "A file with the transaction as JSON. - reads it from standard input." };
+        var command = new Command("txn", "Compares keys, then carries out one of two lists of operations, all in one revision. Prints the answer as JSON. Exit "
+            + "code 3 means that a comparison did not hold, so the second list was carried out.\n\nA transaction looks like this:\n\n" + Example) { file };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            string path = session.Parsed.GetValue(file)!;
+            byte[] transaction = path == "-" ? await InputFile.ReadAsync("the transaction", io.Input, cancellationToken)
+                : await InputFile.ReadAsync("the transaction", "FILE", path, cancellationToken);
+            CheckJson(path, transaction);
+            (bool succeeded, ReadOnlyMemory<byte> answer) = await session.Client.TransactAsync(transaction, cancellationToken);
+            session.Print(Encoding.UTF8.GetString(answer.Span) + "\n");
+            return succeeded ? ExitCode.Ok : ExitCode.ConditionFailed;
+        });
+        return command;
+    }
+
+    // The server would refuse it too, but could not say which file and line.
+    private static void CheckJson(string path, byte[] transaction)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(transaction);
+        }
+        catch (JsonException e)
+        {
+            string place = e.LineNumber is { } line ? $" in line {line + 1}, at byte {e.BytePositionInLine + 1}" : "";
+            throw new UsageException($"{(path == "-" ? "standard input" : $"'{path}'")} is not JSON{place}; see kvctl txn --help");
+        }
+    }
+}

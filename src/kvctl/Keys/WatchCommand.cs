@@ -1,0 +1,103 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary><c>watch KEY</c> and <c>watch --prefix P</c>: prints changes as they happen.</summary>
+internal static class WatchCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var key = new Argument<string?>("KEY") { Description = "The key.", Arity = ArgumentArity.ZeroOrOne };
+        var prefix = new Option<string?>("--prefix") { Description = "Watch all keys that begin with this instead; \"\" is every key.", HelpName = "P" };
+        var from = new Option<long?>("--from-revision") { Description = "Begin with the changes of this revision. Default: the next ones.", HelpName = "N" };
+        var command = new Command(
+            "watch",
+            "Prints every change of a key, or of all keys with a prefix, until you press Ctrl-C. Each line is the revision, 'put', 'delete' or 'expire', the "
+            + "key and the new value. If a node dies, it continues on another one and misses nothing.")
+        {
+            key, prefix, from,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            (string? name, string? common) = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix));
+            WatchOptions wanted = new() { FromRevision = session.Parsed.GetValue(from) };
+            if (wanted.FromRevision < 1)
+            {
+                throw new UsageException($"--from-revision must be at least 1, not {wanted.FromRevision}");
+            }
+
+            IAsyncEnumerable<WatchUpdate> updates = (name, common) switch
+            {
+                ({ }, null) => session.Client.WatchAsync(Session.KeyBytes("key", name), wanted, cancellationToken),
+                (null, { }) => session.Client.WatchAsync(KeyRange.Prefix(Session.KeyBytes("prefix", common)), wanted, cancellationToken),
+                _ => throw new UsageException("give either a key, or --prefix"),
+            };
+            if (wanted.FromRevision is { } first)
+            {
+                ListOptions one = new() { PageSize = 1, KeysOnly = true };
+                ListPage now = await session.Client.ListPageAsync(KeyRange.All, one, cursor: null, cancellationToken);
+                if (first > now.Revision + 1)
+                {
+                    session.Note($"the store is at revision {now.Revision}; waiting for revision {first}");
+                }
+            }
+
+            try
+            {
+                await foreach (WatchUpdate update in updates)
+                {
+                    session.Print(session.IsJson ? ToJson(update) : ToText(update));
+                }
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                // Ctrl-C is how this command ends.
+            }
+
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static string Name(KeyChangeKind kind) => kind switch
+    {
+        KeyChangeKind.Put => "put",
+        KeyChangeKind.Expire => "expire",
+        _ => "delete",
+    };
+
+    private static string ToText(WatchUpdate update)
+    {
+        StringBuilder text = new();
+        foreach (KeyChange change in update.Changes)
+        {
+            bool isPut = change.Kind == KeyChangeKind.Put;
+            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{Name(change.Kind)}\t{Escape.Line(change.Item.Key.Span)}");
+            text.Append(isPut ? "\t" + Escape.Line(change.Item.Value.Span) : "").Append('\n');
+        }
+
+        return text.ToString();
+    }
+
+    private static string ToJson(WatchUpdate update) => Json.Write(json =>
+    {
+        json.WriteNumber("revision", update.Revision);
+        json.WriteStartArray("events");
+        foreach (KeyChange change in update.Changes)
+        {
+            json.WriteStartObject();
+            json.WriteString("type", Name(change.Kind));
+            json.WriteStartObject("item");
+            Json.WriteItem(json, change.Item, withValue: change.Kind == KeyChangeKind.Put);
+            json.WriteEndObject();
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+    }) + "\n";
+}

@@ -1,0 +1,166 @@
+using System.CommandLine;
+using System.Globalization;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Leases;
+
+/// <summary><c>lease grant</c>, <c>keepalive</c>, <c>revoke</c>, <c>list</c> and <c>get</c>.</summary>
+internal static class LeaseCommand
+{
+    public static Command Create(GlobalOptions options, CommandIo io) =>
+        new("lease", "Leases: keys that are deleted unless they are renewed. Write one with put --lease, or with put --ttl for a key alone.")
+        {
+            CreateGrant(options, io),
+            CreateKeepAlive(options, io),
+            CreateRevoke(options, io),
+            CreateList(options, io),
+            CreateGet(options, io),
+        };
+
+    /// <summary>Reads the id of a lease.</summary>
+    /// <exception cref="UsageException">It is 0, which no lease has.</exception>
+    public static long CheckId(string what, long id) => id != 0 ? id : throw new UsageException($"{what} must be the id of a lease, not {id}");
+
+    private static Argument<long> IdArgument() => new("ID") { Description = "The lease's id; see lease list." };
+
+    private static Command CreateGrant(GlobalOptions options, CommandIo io)
+    {
+        var ttl = new Argument<string>("TTL") { Description = "How long it lives after each renewal, such as 30s; at least 1s." };
+        var id = new Option<long?>("--id") { Description = "Its id. Default: the cluster chooses one.", HelpName = "ID" };
+        var command = new Command("grant", "Creates a lease, and prints its id.") { ttl, id };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            TimeSpan lifetime = Durations.Parse("TTL", session.Parsed.GetValue(ttl)!, Durations.MaxTtlHours);
+            long? wanted = session.Parsed.GetValue(id) is { } given ? CheckId("--id", given) : null;
+            Lease lease = await session.Client.Leases.GrantAsync(lifetime, wanted, cancellationToken);
+            session.Print(session.IsJson ? ToJson(lease) : Text(lease.Id) + "\n");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateKeepAlive(GlobalOptions options, CommandIo io)
+    {
+        Argument<long> id = IdArgument();
+        var once = new Option<bool>("--once") { Description = "Renew it once." };
+        var command = new Command("keepalive", "Renews a lease until you press Ctrl-C, three times per time to live.") { id, once };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            while (true)
+            {
+                long lease = CheckId("ID", session.Parsed.GetValue(id));
+                if (await session.Client.Leases.KeepAliveAsync(lease, cancellationToken) is not { } renewed)
+                {
+                    return NotFound(session, lease);
+                }
+
+                session.Print(session.IsJson ? ToJson(renewed) : $"lease {Text(lease)} renewed, lives for {Words(renewed.Ttl)}\n");
+                if (session.Parsed.GetValue(once))
+                {
+                    return ExitCode.Ok;
+                }
+
+                await Task.Delay(renewed.Ttl / 3, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (cancellationToken.IsCancellationRequested)
+                {
+                    return ExitCode.Ok;
+                }
+            }
+        });
+        return command;
+    }
+
+    private static Command CreateRevoke(GlobalOptions options, CommandIo io)
+    {
+        Argument<long> id = IdArgument();
+        var command = new Command("revoke", "Ends a lease now, and deletes its keys.") { id };
+        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        {
+            long lease = CheckId("ID", session.Parsed.GetValue(id));
+            if (await session.Client.Leases.RevokeAsync(lease, cancellationToken) is not { } deleted)
+            {
+                return NotFound(session, lease);
+            }
+
+            session.Print(session.IsJson
+                ? Json.Write(json => json.WriteNumber("deleted", deleted)) + "\n"
+                : $"lease {Text(lease)} ended, {Text(deleted)} {(deleted == 1 ? "key" : "keys")} deleted\n");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateList(GlobalOptions options, CommandIo io)
+    {
+        var command = new Command("list", "Lists all leases.");
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            IReadOnlyList<Lease> leases = await session.Client.Leases.ListAsync(cancellationToken);
+            if (session.IsJson)
+            {
+                session.Print(string.Concat(leases.Select(ToJson)));
+            }
+            else if (leases.Count == 0)
+            {
+                session.Note("there are no leases");
+            }
+            else
+            {
+                Tables.Print(io, ["id", "ttl", "remaining"], leases.Select(lease => new[] { Text(lease.Id), Words(lease.Ttl), Words(lease.Remaining!.Value) }));
+            }
+
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateGet(GlobalOptions options, CommandIo io)
+    {
+        Argument<long> id = IdArgument();
+        var command = new Command("get", "Shows a lease and its keys.") { id };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            long asked = CheckId("ID", session.Parsed.GetValue(id));
+            if (await session.Client.Leases.GetAsync(asked, withKeys: true, cancellationToken) is not { } lease)
+            {
+                return NotFound(session, asked);
+            }
+
+            session.Print(session.IsJson ? ToJson(lease) : $"ttl {Words(lease.Ttl)}, remaining {Words(lease.Remaining!.Value)}\n"
+                + string.Concat(lease.Keys!.Select(key => Escape.Line(key.Span) + "\n")));
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static int NotFound(Session session, long id)
+    {
+        session.Note($"there is no lease {Text(id)}; it may have ended");
+        return ExitCode.NotFound;
+    }
+
+    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    private static string Words(TimeSpan duration) => duration.TotalSeconds < 10 && duration.Milliseconds > 0
+        ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.0}s")
+        : string.Create(CultureInfo.InvariantCulture, $"{Math.Floor(duration.TotalSeconds):0}s");
+
+    private static string ToJson(Lease lease) => Json.Write(json =>
+    {
+        json.WriteString("id", Text(lease.Id));
+        json.WriteNumber("ttlMs", (long)lease.Ttl.TotalMilliseconds);
+        Json.WriteOptional(json, "remainingMs", lease.Remaining is { } remaining ? (long)remaining.TotalMilliseconds : null);
+        if (lease.Keys is { } keys)
+        {
+            json.WriteStartArray("keys");
+            foreach (ReadOnlyMemory<byte> key in keys)
+            {
+                json.WriteBase64StringValue(key.Span);
+            }
+
+            json.WriteEndArray();
+        }
+    }) + "\n";
+}

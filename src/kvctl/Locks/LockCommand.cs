@@ -1,0 +1,160 @@
+using System.CommandLine;
+using System.ComponentModel;
+using System.Diagnostics;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Locks;
+
+/// <summary><c>lock NAME [-- COMMAND]</c> and <c>elect NAME VALUE</c>.</summary>
+internal static class LockCommand
+{
+    /// <summary>Without --wait, a command asks again after this time.</summary>
+    private static readonly TimeSpan LongWait = TimeSpan.FromHours(24);
+
+    /// <summary>After this time, a command says what it is waiting for.</summary>
+    private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>The errno for a file that does not exist.</summary>
+    private const int NoEntry = 2;
+
+    /// <summary>The exit code of shells for a program that cannot be run.</summary>
+    private const int NoSuchProgram = 127;
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var name = new Argument<string>("NAME") { Description = "The lock's name." };
+        var program = new Argument<string[]>("COMMAND") { Description = "Runs while the lock is held.", Arity = ArgumentArity.ZeroOrMore };
+        (Option<string> ttl, Option<string?> wait) = Times();
+        var command = new Command(
+            "lock",
+            "Waits for a lock and holds it while COMMAND runs, or until you press Ctrl-C. Returns COMMAND's exit code, or 127 if it "
+            + "cannot be run. After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it ends COMMAND and returns 1. "
+            + "COMMAND finds the lock and its token in the variable RAFTSTORE_FENCE. If it calls kvctl to write, that is refused once the lock is lost; other "
+            + "clients can send the variable as the header RaftStore-Fence. That also stops a COMMAND that goes on because kvctl itself was killed."
+            + "\n\nExample: kvctl lock backup -- ./backup.sh")
+        {
+            name, program, ttl, wait,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            await using HeldLock? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, ttl, wait, cancellationToken);
+            return held is null ? NotHeld(session) : session.Parsed.GetValue(program) is [var file, .. var arguments]
+                ? await RunAsync(session, held, file, arguments, cancellationToken)
+                : await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
+        });
+        return command;
+    }
+
+    public static Command CreateElect(GlobalOptions options, CommandIo io)
+    {
+        var name = new Argument<string>("NAME") { Description = "The election's name. The winner's value is in the key with this name." };
+        var value = new Argument<string>("VALUE") { Description = "What others should see if this process wins, such as its address." };
+        (Option<string> ttl, Option<string?> wait) = Times();
+        var command = new Command(
+            "elect",
+            "Waits until this process is the one that is elected, writes VALUE to the key NAME, and stays elected until you press Ctrl-C. Others can read or "
+            + "watch the key; it disappears when nobody is elected.")
+        {
+            name, value, ttl, wait,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            string election = session.Parsed.GetValue(name)!;
+            byte[] key = Session.KeyBytes("key", election);
+            byte[] bytes = Session.Utf8Bytes("value", session.Parsed.GetValue(value)!);
+            await using HeldLock? held = await AcquireAsync(session, election, ttl, wait, cancellationToken);
+            if (held is null)
+            {
+                return NotHeld(session);
+            }
+
+            await session.Client.PutAsync(key, bytes, new PutOptions { Lease = held.Lease, Fence = held.Fence }, cancellationToken);
+            return await HoldAsync(session, held, $"elected, {held.Fence}\n", cancellationToken);
+        });
+        return command;
+    }
+
+    private static (Option<string> Ttl, Option<string?> Wait) Times() =>
+    (
+        new Option<string>("--ttl")
+        {
+            Description = "How soon others get the lock if this process dies or stands still.",
+            HelpName = "TIME",
+            DefaultValueFactory = _ => "10s",
+        },
+        new Option<string?>("--wait") { Description = "Give up after this time, with exit code 1. Default: never.", HelpName = "TIME" });
+
+    private static async Task<HeldLock?> AcquireAsync(
+        Session session, string name, Option<string> ttl, Option<string?> wait, CancellationToken cancellationToken)
+    {
+        TimeSpan lifetime = Durations.Parse("--ttl", session.Parsed.GetValue(ttl)!);
+        TimeSpan? limit = session.Parsed.GetValue(wait) is { } text ? (text is "0" or "0s" ? TimeSpan.Zero : Durations.Parse("--wait", text)) : null;
+        while (true)
+        {
+            Task<HeldLock?> acquiring = session.Client.Locks.AcquireAsync(name, limit ?? LongWait, lifetime, cancellationToken: cancellationToken);
+            if (await Task.WhenAny(acquiring, Task.Delay(QuietTime, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
+            {
+                session.Note(await HasLeaderAsync(session, cancellationToken)
+                    ? $"somebody else holds '{name}'; waiting" : "the cluster has no leader; waiting for one (see kvctl status)");
+            }
+
+            HeldLock? held = await acquiring;
+            if (held is not null || limit is not null)
+            {
+                return held;
+            }
+        }
+    }
+
+    private static async Task<bool> HasLeaderAsync(Session session, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await session.Client.ClusterAsync(cancellationToken: cancellationToken)).Leader is { Length: > 0 };
+        }
+        catch (RaftStoreException)
+        {
+            return false;
+        }
+    }
+
+    private static int NotHeld(Session session)
+    {
+        session.Note("somebody else holds the lock");
+        return ExitCode.NotFound;
+    }
+
+    private static async Task<int> HoldAsync(Session session, HeldLock held, string said, CancellationToken cancellationToken)
+    {
+        session.Print(session.IsJson ? Json.Write(json =>
+        {
+            json.WriteString("name", held.Fence.Lock);
+            json.WriteNumber("token", held.Fence.Token);
+        }) + "\n" : said);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, held.Lost);
+        await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);
+    }
+
+    private static async Task<int> RunAsync(Session session, HeldLock held, string file, string[] arguments, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using Process process = Process.Start(new ProcessStartInfo(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } })!;
+            return await ChildProcess.WaitAsync(process, interrupted: cancellationToken, held.Lost) ?? Lost(session);
+        }
+        catch (Win32Exception exception)
+        {
+            session.Note($"'{file}' cannot be run: {(exception.NativeErrorCode == NoEntry ? "there is no such program" : "permission denied")}");
+            return NoSuchProgram;
+        }
+    }
+
+    private static int Lost(Session session)
+    {
+        session.Note("the lock is lost: it could not be renewed in time, or its lease was revoked");
+        return ExitCode.NotFound;
+    }
+}

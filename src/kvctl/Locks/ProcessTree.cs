@@ -1,0 +1,70 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Runtime.InteropServices;
+
+namespace RaftStore.Kvctl.Locks;
+
+/// <summary>A program and the processes that it has started. It remembers those that it has seen, because a shell that ends leaves its children running. A
+/// process group would do the same, but would cut the program off from the terminal. Without <c>/proc</c>, it only knows the program itself.</summary>
+internal sealed partial class ProcessTree(Process root)
+{
+    private readonly Lock _gate = new();
+
+    /// <summary>With the time of its start, an id cannot be mistaken for a later process.</summary>
+    private readonly HashSet<(int Id, string Started)> _seen = [];
+
+    /// <summary>True while any of them runs.</summary>
+    public bool IsRunning => FindRunning().Count > 0;
+
+    /// <summary>Remembers those that run now.</summary>
+    public void NoteChildren() => FindRunning();
+
+    /// <summary>Asks all of them to end (SIGTERM).</summary>
+    public void Terminate() => FindRunning().ForEach(id => _ = Signal(id, 15));
+
+    /// <summary>Ends all of them (SIGKILL).</summary>
+    public void Kill()
+    {
+        List<int> running = FindRunning();
+        root.Kill(entireProcessTree: true);
+        running.ForEach(id => _ = Signal(id, 9));
+    }
+
+    private static Entry? Read(string directory)
+    {
+        try
+        {
+            // After the name in brackets come the state, the parent and, as the twentieth, the time of the start; see proc(5).
+            return int.TryParse(Path.GetFileName(directory), CultureInfo.InvariantCulture, out int id)
+                && File.ReadAllText(Path.Combine(directory, "stat")).Split(") ")[^1].Split(' ') is [not "Z", var parent, ..] fields
+                    ? new Entry(id, int.Parse(parent, CultureInfo.InvariantCulture), fields[19]) : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    private static partial int Signal(int pid, int signal);
+
+    private List<int> FindRunning()
+    {
+        lock (_gate)
+        {
+            Entry[] all = OperatingSystem.IsLinux() ? [.. Directory.EnumerateDirectories("/proc").Select(Read).OfType<Entry>()] : [];
+            List<int> running = root.HasExited ? [] : [root.Id];
+            _seen.IntersectWith(all.Select(entry => (entry.Id, entry.Started)));
+            running.AddRange(_seen.Select(seen => seen.Id));
+            for (int i = 0; i < running.Count; i++)
+            {
+                int parent = running[i];
+                running.AddRange(all.Where(entry => entry.Parent == parent && _seen.Add((entry.Id, entry.Started))).Select(entry => entry.Id));
+            }
+
+            return running;
+        }
+    }
+
+    private sealed record Entry(int Id, int Parent, string Started);
+}

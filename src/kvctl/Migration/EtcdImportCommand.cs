@@ -1,0 +1,130 @@
+using System.Runtime.InteropServices;
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary><c>import --from-etcd</c>: copies a running etcd, and follows it until its clients have moved.</summary>
+internal static class EtcdImportCommand
+{
+    private const int DifferencesShown = 10;
+
+    /// <summary>Runs it.</summary>
+    /// <param name="session">Names the cluster to copy to.</param>
+    /// <param name="options">What to copy, and how.</param>
+    /// <param name="cancellationToken">Ctrl-C: the moment of the switch.</param>
+    public static async Task<int> RunAsync(Session session, EtcdImportOptions options, CancellationToken cancellationToken)
+    {
+        KeySpan range = KeySpan.OfPrefix(options.Prefix);
+        using EtcdClient source = new(options.Source, EtcdAccess.Read(session.Io.Environment), session.Timeout);
+        using EtcdClient target = new(session.Endpoints, EtcdAccess.Of(session), session.Timeout);
+        LeaseCopies leases = new(source, target, copiesUnused: options.Prefix.Length == 0);
+        EtcdImport import = new(session, source, target, range, leases);
+        using CancellationTokenSource end = new();
+        Task background = Task.CompletedTask;
+        try
+        {
+            await source.LogInAsync(cancellationToken);
+            await target.LogInAsync(cancellationToken);
+            RangeResponse first = await source.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
+            RangeResponse there = await target.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
+            if (first.Header!.ClusterId == there.Header!.ClusterId)
+            {
+                throw new UsageException($"{source.Name} and {target.Name} are the same cluster; say with --endpoints where to copy to");
+            }
+
+            ChangeFeed feed = new(source, range, after: first.Header.Revision);
+            using var copying = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            Task renewing = KeepAsync(leases, copying, end.Token);
+            background = Task.WhenAll(feed.RunAsync(end.Token), renewing);
+            try
+            {
+                await import.CopyAsync(feed, first.Header.Revision, options.DeletesOthers, copying.Token);
+                if (!options.IsOnce)
+                {
+                    session.Note($"copied {Words.Count(import.Copied, "key")} and {Words.Count(leases.Count, "lease")}; following the changes. Stop the "
+                        + "programs that write to etcd, press Ctrl-C here, and start them with the new address");
+                    await import.FollowAsync(feed, copying.Token);
+                }
+            }
+            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+            {
+                await renewing;
+            }
+
+            if (renewing.IsFaulted)
+            {
+                await renewing;
+            }
+
+            session.Note("users and roles are not copied: if etcd has any, create them here too");
+            session.Note("comparing both stores; press Ctrl-C again to stop");
+            using CancellationTokenSource impatient = new();
+            using PosixSignalRegistration again = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => impatient.Cancel());
+            List<KeyPair> different = await import.CompareAsync(feed, impatient.Token);
+            return Report(session, import, leases, feed, different, await EtcdImport.IsWrittenToAsync(feed, impatient.Token), options.IsOnce);
+        }
+        catch (EtcdException e)
+        {
+            session.Note($"import: {e.Message}");
+            return e.IsDenied ? ExitCode.Denied : e.Code == Grpc.Core.StatusCode.InvalidArgument ? ExitCode.Usage : ExitCode.Unavailable;
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await background.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Renews the leases. If that fails, copying has no use any more.</summary>
+    private static async Task KeepAsync(LeaseCopies leases, CancellationTokenSource copying, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await leases.KeepAsync(cancellationToken);
+        }
+        catch (EtcdException)
+        {
+            await copying.CancelAsync();
+            throw;
+        }
+    }
+
+    private static int Report(
+        Session session, EtcdImport import, LeaseCopies leases, ChangeFeed feed, List<KeyPair> different, bool isWrittenTo, bool isOnce)
+    {
+        foreach (KeyPair pair in different.Take(DifferencesShown))
+        {
+            string how = pair.Left is null ? "only the cluster has it" : pair.Right is null ? "only etcd has it"
+                : pair.Left.Lease != pair.Right.Lease ? "its lease differs" : "its value differs";
+            session.Note($"'{Escape.Line(pair.Key.Span)}': {how}");
+        }
+
+        if (isWrittenTo)
+        {
+            session.Note("something still writes to etcd, and its latest changes are not copied. Stop it, and run the same command again");
+        }
+
+        session.Print(session.IsJson
+            ? Json.Write(json =>
+            {
+                json.WriteNumber("keys", import.Copied);
+                json.WriteNumber("leases", leases.Count);
+                json.WriteNumber("changes", feed.Seen);
+                json.WriteNumber("different", different.Count);
+                json.WriteBoolean("stillWritten", isWrittenTo);
+            }) + "\n"
+            : $"{Words.Count(import.Copied, "key")} copied, {Words.Count(feed.Seen, "change")} followed, {Words.Count(leases.Count, "lease")}; "
+                + (different.Count == 0
+                    ? "both stores are equal\n" : $"{Words.Count(different.Count, "key")} differ. Does something still write to one of them?\n"));
+        return different.Count == 0 && (isOnce || !isWrittenTo) ? ExitCode.Ok : ExitCode.CheckFailed;
+    }
+}
+
+/// <summary>What to copy from etcd.</summary>
+/// <param name="Source">etcd's endpoints.</param>
+/// <param name="Prefix">The keys begin with it.</param>
+/// <param name="IsOnce">Whether to stop as soon as everything is copied.</param>
+/// <param name="DeletesOthers">Whether to delete keys that etcd does not have.</param>
+internal sealed record EtcdImportOptions(IReadOnlyList<Uri> Source, byte[] Prefix, bool IsOnce, bool DeletesOthers);

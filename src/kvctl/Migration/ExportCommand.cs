@@ -1,0 +1,49 @@
+using System.CommandLine;
+using System.Text;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary><c>export [PREFIX]</c>: keys and values as lines of JSON, for <c>import</c>.</summary>
+internal static class ExportCommand
+{
+    /// <summary>How often it shows progress.</summary>
+    private const long ProgressPeriodMs = 2000;
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var prefix = new Argument<string>("PREFIX")
+        {
+            Description = "Export the keys that begin with this. Default: all.",
+            Arity = ArgumentArity.ZeroOrOne,
+            DefaultValueFactory = _ => "",
+        };
+        var command = new Command(
+            "export",
+            "Writes keys and values to standard output, a JSON object a line, all as of one revision. kvctl import reads them, also into another cluster. "
+            + "Leases and old versions are left out; for a full backup, see snapshot save.\n\nExample: kvctl export config/ > config.ndjson")
+        { prefix };
+        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        {
+            KeyRange range = KeyRange.Prefix(Session.KeyBytes("prefix", session.Parsed.GetValue(prefix)!));
+            long keys = 0;
+            long shownUntil = Environment.TickCount64 + ProgressPeriodMs;
+            await foreach (KvItem item in session.Client.ListAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken))
+            {
+                io.Output.Write(Encoding.UTF8.GetBytes(Json.Write(json => Json.WritePair(json, item.Key.Span, item.Value.Span)) + "\n"));
+                keys++;
+                if (Environment.TickCount64 >= shownUntil)
+                {
+                    session.Note($"exported {Words.Count(keys, "key")} so far");
+                    shownUntil = Environment.TickCount64 + ProgressPeriodMs;
+                }
+            }
+
+            session.Note($"exported {Words.Count(keys, "key")}");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+}

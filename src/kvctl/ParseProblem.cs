@@ -1,0 +1,172 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+
+namespace RaftStore.Kvctl;
+
+/// <summary>Says in one line what is wrong with a command line, and which word was probably meant.</summary>
+internal static class ParseProblem
+{
+    /// <summary>What users of other stores type, and what it is called here. The word after a space applies to that command only.</summary>
+    private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
+    {
+        ["endpoint"] = "status",
+        ["health"] = "status",
+        ["leader"] = "status",
+        ["move-leader"] = "transfer",
+        ["scan"] = "list",
+        ["keys"] = "list",
+        ["cat"] = "get",
+        ["backup"] = "snapshot save",
+        ["restore"] = "snapshot restore",
+        ["config"] = "settings",
+        ["alarm"] = "status",
+        ["defrag"] = "compact",
+        ["version"] = "--version",
+        ["--rev"] = "--revision",
+        ["watch --rev"] = "--from-revision",
+        ["--data-dir"] = "--data",
+        ["--peer-urls"] = "--peer",
+        ["-w"] = "-o",
+        ["--write-out"] = "-o",
+        ["lease timetolive"] = "get",
+        ["snapshot status"] = "inspect",
+        ["snapshot verify"] = "inspect",
+        ["user passwd"] = "password",
+        ["user get"] = "list",
+        ["user grant-role"] = "roles",
+        ["user revoke-role"] = "roles",
+        ["role add"] = "set",
+        ["role get"] = "list",
+        ["role grant-permission"] = "set",
+        ["role revoke-permission"] = "set",
+    };
+
+    /// <summary>Options that <c>get</c> has in other stores, and what to use here, since our <c>get</c> reads one key.</summary>
+    private static readonly Dictionary<string, string> Lists = new(StringComparer.Ordinal)
+    {
+        ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",
+        ["--from-key"] = "to read a range, use kvctl list --start a --end z",
+        ["--keys-only"] = "to list keys, use kvctl list --keys-only",
+        ["--limit"] = "to read several keys, use kvctl list --limit N",
+    };
+
+    /// <summary>The problem; null if there is none.</summary>
+    public static string? Of(ParseResult parsed)
+    {
+        Command command = parsed.CommandResult.Command;
+        if (MistypedOption(parsed) is { } option)
+        {
+            return command.Name == "get" && Lists.TryGetValue(option, out string? list) ? $"get reads one key; {list}"
+                : $"unknown option '{option}'" + (Guess(option, OptionsOf(command), command.Name)
+                    ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null));
+        }
+
+        // With --help, the parser reports no errors, but still lists the words that are not commands.
+        if (parsed.Errors.Count == 0 && (parsed.UnmatchedTokens.Count == 0 || command.Subcommands.Count == 0))
+        {
+            return null;
+        }
+
+        if (parsed.UnmatchedTokens is [var word, ..])
+        {
+            return IsBeforeCommand(parsed) ? UnknownCommand(word, parsed.RootCommandResult.Command)
+                : command.Subcommands.Count > 0 ? UnknownCommand(word, command)
+                : Unexpected(ForeignOption(parsed) ?? word, command);
+        }
+
+        ParseError error = parsed.Errors[0];
+        return error.SymbolResult is null or CommandResult && command.Subcommands.Count > 0
+            ? command is RootCommand ? "a command is missing, such as get or put"
+                : $"a command is missing: {string.Join(", ", command.Subcommands.Select(known => known.Name))}"
+            : Describe(error);
+    }
+
+    /// <summary>True if an unknown word stands before a known command, as in <c>endpoint status</c>.</summary>
+    public static bool IsBeforeCommand(ParseResult parsed) => parsed.UnmatchedTokens is [var word, ..]
+        && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
+
+    /// <summary>A short option of another store. The parser may have taken it for a key.</summary>
+    private static string? ForeignOption(ParseResult parsed) =>
+        parsed.Tokens.FirstOrDefault(token => token.Value is ['-', not '-', ..] && Synonyms.ContainsKey(token.Value))?.Value;
+
+    private static string Unexpected(string word, Command command) =>
+        word.StartsWith('-') ? $"unknown option '{word}'" + Guess(word, OptionsOf(command))
+        : $"unexpected argument '{word}'" + (command.Parents.First() is RootCommand ? command.Name : "") switch
+        {
+            "put" => "; a value with spaces needs quotes",
+            "get" => $"; {Lists["--from-key"]}",
+            "list" => "; to list a range, use --start a --end z",
+            "watch" => "; to watch several keys, use --prefix",
+            _ => "",
+        };
+
+    private static string UnknownCommand(string word, Command parent) =>
+        parent.Name == "settings" && word.Contains('=', StringComparison.Ordinal) ? $"to change a setting, use kvctl settings set {word}"
+        : parent.Name == "settings" ? $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one"
+        : parent.Name == "chaos" && word is "kill" or "pause" ? $"to {word} a node, use scripts/cluster.sh {word} NODE"
+        : $"unknown command '{word}'" + Guess(word, parent.Subcommands.Select(known => known.Name), parent.Name);
+
+    private static string Describe(ParseError error)
+    {
+        (string name, Type type) = error.SymbolResult switch
+        {
+            OptionResult option => (option.Option.Name, option.Option.ValueType),
+            ArgumentResult { Parent: OptionResult option } => (option.Option.Name, option.Option.ValueType),
+            ArgumentResult argument => (argument.Argument.Name, argument.Argument.ValueType),
+            _ => ("", typeof(void)),
+        };
+        bool isNumber = (Nullable.GetUnderlyingType(type) ?? type) is var plain && (plain == typeof(int) || plain == typeof(long));
+        return error.SymbolResult?.Tokens switch
+        {
+            _ when name.Length == 0 => error.Message,
+            [] when error.SymbolResult is OptionResult { IdentifierToken: not null } => $"{name} needs a value{PrefixAfter(error.SymbolResult)}",
+            [] => $"{name} is missing",
+            [var token] when isNumber => $"{name} '{token.Value}' is not a whole number, or too large",
+            [_, _, ..] when name.StartsWith('-') => $"{name} is given twice",
+            [_] when error.SymbolResult is ArgumentResult { Argument.Arity.MinimumNumberOfValues: > 1 and var least } => $"give at least {least} {name}s",
+            _ => error.Message,
+        };
+    }
+
+    /// <summary>What to type instead of <c>del a --prefix</c>, which is right in etcd.</summary>
+    private static string PrefixAfter(SymbolResult option) =>
+        option is OptionResult { Option.Name: "--prefix", Parent: CommandResult { Tokens: [var key, ..], Command.Name: var command } }
+            ? $": use kvctl {command} --prefix {key.Value}" : "";
+
+    /// <summary>An argument that looks like an option: the parser would take <c>--prve</c> for a value, and store it. After <c>--</c> anything goes.</summary>
+    private static string? MistypedOption(ParseResult parsed) => parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
+        .FirstOrDefault(token => token.Type == TokenType.Argument && (token.Value.StartsWith("--", StringComparison.Ordinal)
+            || (parsed.CommandResult.Command.Name is "txn" or "list" && token.Value is ['-', (>= 'a' and <= 'z') or (>= 'A' and <= 'Z'), ..])))?.Value
+        .Split('=')[0];
+
+    private static IEnumerable<string> OptionsOf(Command command) =>
+        command.Options.Select(option => option.Name).Concat(command.Parents.OfType<Command>().SelectMany(OptionsOf));
+
+    private static string? Guess(string word, IEnumerable<string> known, string parent = "")
+    {
+        string? synonym = Synonyms.GetValueOrDefault($"{parent} {word}") ?? Synonyms.GetValueOrDefault(word);
+        string meant = synonym ?? known.MinBy(candidate => Distance(word, candidate)) ?? "";
+        return synonym is not null || Distance(word, meant) <= Math.Max(1, word.Length / 3) ? $"; did you mean {meant}?" : null;
+    }
+
+    /// <summary>How many characters must be added, removed, changed or swapped with the next one to turn one word into the other.</summary>
+    private static int Distance(string one, string other)
+    {
+        int[,] distance = new int[one.Length + 1, other.Length + 1];
+        for (int i = 0; i <= one.Length; i++)
+        {
+            for (int j = 0; j <= other.Length; j++)
+            {
+                distance[i, j] = i == 0 || j == 0 ? i + j : Math.Min(
+                    Math.Min(distance[i - 1, j], distance[i, j - 1]) + 1,
+                    distance[i - 1, j - 1] + (one[i - 1] == other[j - 1] ? 0 : 1));
+                if (i > 1 && j > 1 && one[i - 1] == other[j - 2] && one[i - 2] == other[j - 1])
+                {
+                    distance[i, j] = Math.Min(distance[i, j], distance[i - 2, j - 2] + 1);
+                }
+            }
+        }
+
+        return distance[one.Length, other.Length];
+    }
+}

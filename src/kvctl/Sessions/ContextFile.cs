@@ -1,0 +1,185 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>A saved cluster: how to reach it, and which one it must be.</summary>
+/// <param name="Endpoints">Client addresses, separated by commas, as for <c>--endpoints</c>.</param>
+/// <param name="ClusterId">Its id; null accepts any cluster.</param>
+/// <param name="Authorities">The file in <c>--cacert</c>; null for the authorities of the system.</param>
+internal sealed record SavedContext(string Endpoints, string? ClusterId, string? Authorities);
+
+/// <summary>The saved contexts of a user: one JSON file that only the user can read. Fields of newer versions are kept.</summary>
+internal sealed class ContextFile
+{
+    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    private static readonly JsonWriterOptions Layout = new() { Indented = true };
+
+    private readonly string? _path;
+    private readonly JsonObject _root;
+
+    private ContextFile(string? path, JsonObject root)
+    {
+        _path = path;
+        _root = root;
+    }
+
+    /// <summary>The context that is used if the command line names no other; null for none.</summary>
+    public string? Current
+    {
+        get => Text(_root, "current");
+        set => _root["current"] = value;
+    }
+
+    /// <summary>The names of all contexts, sorted.</summary>
+    public IReadOnlyList<string> Names => [.. Contexts.Select(context => context.Key).Order(StringComparer.Ordinal)];
+
+    private JsonObject Contexts => Part("contexts");
+
+    /// <summary>The tokens of <c>kvctl login</c>, by the addresses of the nodes.</summary>
+    private JsonObject Tokens => Part("tokens");
+
+    /// <summary>Reads <c>$XDG_CONFIG_HOME/kvctl/contexts.json</c>, or <c>~/.config/kvctl/contexts.json</c>; a missing file has no contexts.</summary>
+    /// <exception cref="UsageException">The file cannot be read.</exception>
+    public static ContextFile Read(CommandIo io)
+    {
+        string? path = io.Environment("XDG_CONFIG_HOME") is { } given && Path.IsPathFullyQualified(given) ? Path.Combine(given, "kvctl", "contexts.json")
+            : io.Environment("HOME") is { } home && Path.IsPathFullyQualified(home) ? Path.Combine(home, ".config", "kvctl", "contexts.json") : null;
+        if (path is null)
+        {
+            return new ContextFile(path, []);
+        }
+
+        try
+        {
+            return new ContextFile(path, JsonNode.Parse(File.ReadAllBytes(path)) as JsonObject ?? throw new JsonException("it is not a JSON object"));
+        }
+        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return new ContextFile(path, []);
+        }
+        catch (Exception e) when (e is JsonException or IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"the saved contexts cannot be read: correct or remove {path} ({e.Message})");
+        }
+    }
+
+    /// <summary>The context with that name.</summary>
+    /// <exception cref="UsageException">There is none.</exception>
+    public SavedContext Get(string name) => Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints
+        ? new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"))
+        : throw new UsageException(Names.Count == 0
+            ? $"there is no context '{name}'; save one with kvctl context add NAME --endpoints URL,…"
+            : $"there is no context '{name}'; there are {string.Join(", ", Names)}");
+
+    /// <summary>Adds a context, or changes the one with that name.</summary>
+    public void Set(string name, SavedContext context)
+    {
+        if (Contexts[name] is not JsonObject saved)
+        {
+            Contexts[name] = saved = [];
+        }
+
+        saved["endpoints"] = context.Endpoints;
+        saved["clusterId"] = context.ClusterId;
+        saved["cacert"] = context.Authorities;
+    }
+
+    /// <summary>Removes a context, if there is one with that name.</summary>
+    public void Remove(string name)
+    {
+        Contexts.Remove(name);
+        if (Current == name)
+        {
+            Current = null;
+        }
+    }
+
+    /// <summary>The token for one of these nodes, or null.</summary>
+    public string? TokenFor(IReadOnlyList<Uri> endpoints) =>
+        endpoints.Select(endpoint => Text(Tokens, endpoint.ToString())).FirstOrDefault(token => token is not null);
+
+    /// <summary>Remembers a token for these nodes.</summary>
+    public void SetToken(IReadOnlyList<Uri> endpoints, string token)
+    {
+        foreach (Uri endpoint in endpoints)
+        {
+            Tokens[endpoint.ToString()] = token;
+        }
+    }
+
+    /// <summary>Forgets the tokens for these nodes.</summary>
+    /// <returns>False if there was none.</returns>
+    public bool RemoveTokens(IReadOnlyList<Uri> endpoints)
+    {
+        int before = Tokens.Count;
+        foreach (Uri endpoint in endpoints)
+        {
+            Tokens.Remove(endpoint.ToString());
+        }
+
+        return Tokens.Count < before;
+    }
+
+    /// <summary>Writes the file in one step: a crash leaves the old one or the new one.</summary>
+    /// <exception cref="UsageException">The file cannot be written.</exception>
+    public void Save()
+    {
+        string path = _path ?? throw new UsageException("there is no directory for contexts: set HOME or XDG_CONFIG_HOME");
+        try
+        {
+            string directory = Path.GetDirectoryName(path)!;
+            if (OperatingSystem.IsWindows())
+            {
+                Directory.CreateDirectory(directory);
+            }
+            else
+            {
+                Directory.CreateDirectory(directory, OwnerOnly | UnixFileMode.UserExecute);
+            }
+
+            // The file may be a link, into a directory of dotfiles for example.
+            path = PosixFileSystem.FollowLinks(path);
+            string temporary = $"{path}.{Environment.ProcessId}.tmp";
+            var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
+            if (!OperatingSystem.IsWindows())
+            {
+                options.UnixCreateMode = OwnerOnly;
+            }
+
+            using (var file = new FileStream(temporary, options))
+            using (var json = new Utf8JsonWriter(file, Layout))
+            {
+                _root.WriteTo(json);
+            }
+
+            PosixFileSystem files = new();
+            using (IFile written = files.Open(temporary, FileOpenMode.ReadWrite))
+            {
+                written.DataSync();
+            }
+
+            files.Rename(temporary, path);
+            files.SyncDirectory(Path.GetDirectoryName(path)!);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or StorageIoException)
+        {
+            throw new UsageException($"the contexts cannot be saved: {FileProblem.Of(path, e)}; set XDG_CONFIG_HOME to a directory that you can write to");
+        }
+    }
+
+    private JsonObject Part(string name)
+    {
+        if (_root[name] is not JsonObject part)
+        {
+            _root[name] = part = [];
+        }
+
+        return part;
+    }
+
+    private static string? Text(JsonObject json, string name) => json[name] is JsonValue value && value.TryGetValue(out string? text) ? text : null;
+}

@@ -1,0 +1,84 @@
+using System.CommandLine;
+using System.Net.Http.Headers;
+using System.Text;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>The options that say who uses kvctl.</summary>
+internal sealed class Credentials
+{
+    private const string PasswordVariable = "KVCTL_PASSWORD";
+    private const string TokenVariable = "KVCTL_TOKEN";
+
+    private readonly Option<string?> _user = new("--user")
+    {
+        Description = "Your user name. The password comes from KVCTL_PASSWORD, or is asked for. See also kvctl login.",
+        HelpName = "NAME",
+        Recursive = true,
+    };
+
+    private readonly Option<string?> _tokenFile = new("--token-file")
+    {
+        Description = "A file with a token. Default: the token in KVCTL_TOKEN, else that of kvctl login, unless there is a --cert.",
+        HelpName = "FILE",
+        Recursive = true,
+    };
+
+    public void AddTo(RootCommand root)
+    {
+        root.Options.Add(_user);
+        root.Options.Add(_tokenFile);
+    }
+
+    /// <summary>The name in <c>--user</c>, or null.</summary>
+    public string? User(ParseResult parsed) => parsed.GetValue(_user);
+
+    /// <summary>What to show to the nodes; null for nothing.</summary>
+    /// <param name="hasCertificate">Whether the user has given a certificate. Then it says who they are, and not an earlier login.</param>
+    public AuthenticationHeaderValue? Read(ParseResult parsed, CommandIo io, IReadOnlyList<Uri> endpoints, bool hasCertificate)
+    {
+        if (User(parsed) is { } user)
+        {
+            string pair = $"{user}:{Password(io, $"Password of {user}: ")}";
+            return new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(pair)));
+        }
+
+        string? token = parsed.GetValue(_tokenFile) is { } path ? ReadFile(path)
+            : io.Environment(TokenVariable) is { Length: > 0 } given ? given.Trim()
+            : hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints);
+        return token is null ? null : new AuthenticationHeaderValue("Bearer", token);
+    }
+
+    /// <summary>A password from <c>KVCTL_PASSWORD</c>, or typed on the terminal, which does not show it.</summary>
+    /// <exception cref="UsageException">There is neither.</exception>
+    public static string Password(CommandIo io, string prompt, string variable = PasswordVariable)
+    {
+        if (io.Environment(variable) is { Length: > 0 } given)
+        {
+            return given;
+        }
+
+        if (io.ReadSecret is not { } read)
+        {
+            throw new UsageException($"there is no terminal to ask for the password: set {variable}");
+        }
+
+        io.Error.Write(prompt);
+        string password = read();
+        io.Error.WriteLine();
+        return password.Length > 0 ? password : throw new UsageException("the password is empty");
+    }
+
+    private static string ReadFile(string path)
+    {
+        try
+        {
+            return File.ReadAllText(path).Trim() is { Length: > 0 } token ? token : throw new UsageException($"--token-file: {path} is empty");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"--token-file: {FileProblem.Of(path, e)}");
+        }
+    }
+}

@@ -1,0 +1,39 @@
+using System.Globalization;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>Reads durations: digits, then ms, s, m or h.</summary>
+internal static class Durations
+{
+    /// <summary>The longest time to live that a lease can have: 285 years.</summary>
+    public const int MaxTtlHours = 2_500_000;
+
+    /// <summary>Reads a duration of at least 1 ms.</summary>
+    /// <param name="option">Its name, for errors.</param>
+    /// <param name="text">The duration.</param>
+    /// <param name="maxHours">The longest one allowed.</param>
+    /// <exception cref="UsageException">The text is not such a duration.</exception>
+    public static TimeSpan Parse(string option, string text, int maxHours = 24)
+    {
+        int digits = 0;
+        while (digits < text.Length && char.IsAsciiDigit(text[digits]))
+        {
+            digits++;
+        }
+
+        double? unitMs = text[digits..] switch { "ms" => 1, "s" => 1000, "m" => 60_000, "h" => 3_600_000, _ => null };
+        if (unitMs is { } unit && long.TryParse(text.AsSpan(0, digits), NumberStyles.None, CultureInfo.InvariantCulture, out long number)
+            && number > 0 && number * unit <= maxHours * 3_600_000.0)
+        {
+            return TimeSpan.FromMilliseconds(number * unit);
+        }
+
+        if (digits == text.Length && text.AsSpan().Trim('0').Length > 0)
+        {
+            throw new UsageException($"{option} '{text}' needs a unit, such as {text}s or {text}ms");
+        }
+
+        throw new UsageException($"{option} '{text}' is not a duration from 1ms to {maxHours}h, such as 500ms, 10s or 2m");
+    }
+}

@@ -1,0 +1,108 @@
+using RaftStore.Client;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>Reports a failed request: whether it changed anything, why it failed, what to do. Chooses the exit code.</summary>
+internal static class Failures
+{
+    /// <summary>Servers explain errors in the words of the HTTP API. This table gives the same in the words of kvctl.</summary>
+    private static readonly (string Api, string Kvctl)[] Words =
+    [
+        ("?force=true", "--force"),
+        ("?trust=true", "--trust-state"),
+        ("consistency=stale", "--consistency stale"),
+        ("GET /v1/cluster/settings", "kvctl settings"),
+        ("GET /v1/cluster", "kvctl member list"),
+        (" in RaftStore-Cluster", ""),
+        ("a majority of the nodes cannot be reached.", "a majority of the nodes cannot be reached (see kvctl status)."),
+        (": it may have been applied, or may still be. Read the key before you write again", ""),
+        ("'peer' must", "--peer must"),
+        ("'client' must", "--client must"),
+    ];
+
+    public static int Report(CommandIo io, bool isJson, string command, RaftStoreException failure)
+    {
+        if (isJson)
+        {
+            io.Error.WriteLine(Json.Write(json =>
+            {
+                json.WriteString("error", failure.Message);
+                json.WriteString("outcome", failure.Outcome == Outcome.Unknown ? "unknown" : "not-applied");
+                Json.WriteOptional(json, "status", failure.Status);
+                Json.WriteOptional(json, "type", failure.Type);
+                Json.WriteOptional(json, "detail", failure.Detail);
+                Json.WriteOptional(json, "leader", failure.Leader);
+            }));
+        }
+        else
+        {
+            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{Escape.Line(ReasonOf(failure))}{Advice(failure)}");
+        }
+
+        return CodeOf(failure);
+    }
+
+    public static int CodeOf(RaftStoreException failure) => failure switch
+    {
+        { Outcome: Outcome.Unknown } => ExitCode.Unknown,
+        { Type: RaftStoreException.WrongCluster } => ExitCode.Usage,
+        { IsDenied: true } => ExitCode.Denied,
+        { Status: 409 or 412 } => ExitCode.ConditionFailed,
+        { Status: 404, Type: null } => ExitCode.Unavailable,
+        { Status: 404 } => ExitCode.NotFound,
+        { Status: >= 400 and < 500 and not (408 or 429) } => ExitCode.Usage,
+        _ => ExitCode.Unavailable,
+    };
+
+    private static string OutcomeOf(string command, RaftStoreException failure)
+    {
+        if (failure.Outcome == Outcome.Unknown)
+        {
+            return $"outcome unknown: it may have been applied, so {HowToLook(command)} before you repeat it. ";
+        }
+
+        bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
+            || (command.StartsWith("member ", StringComparison.Ordinal) && command != "member list");
+        return isWrite ? "not applied. " : "";
+    }
+
+    private static string HowToLook(string command) => command switch
+    {
+        "transfer" => "check who leads (kvctl status)",
+        "compact" => "check the compacted revision (kvctl status -o json)",
+        "settings set" => "check the settings (kvctl settings)",
+        "lease grant" or "lease revoke" => "look at kvctl lease list",
+        _ when command.StartsWith("member ", StringComparison.Ordinal) => "check the members (kvctl member list)",
+        _ => "read the key",
+    };
+
+    /// <summary>The server's explanation, which also says what to do; or else the error that this client saw.</summary>
+    private static string ReasonOf(RaftStoreException failure)
+    {
+        if (failure is not { Status: >= 300, Detail: { Length: > 0 } detail })
+        {
+            return failure.Message.TrimEnd('.') + ".";
+        }
+
+        foreach ((string api, string kvctl) in Words)
+        {
+            detail = detail.Replace(api, kvctl, StringComparison.Ordinal);
+        }
+
+        return detail.TrimEnd('.') + ".";
+    }
+
+    private static string Advice(RaftStoreException failure) => failure switch
+    {
+        { Type: RaftStoreException.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
+        { Type: RaftStoreException.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
+        { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
+            failure.Message.Contains("NameMismatch", StringComparison.Ordinal) ? " Use a host that it names, or make a new one with tls init --hosts."
+            : failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Name the cluster's authority with --cacert." : "",
+        { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } => " If the cluster uses TLS, use https://.",
+        { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
+        { Status: null, Outcome: Outcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
+        _ => "",
+    };
+}

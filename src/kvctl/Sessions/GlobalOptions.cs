@@ -1,0 +1,177 @@
+using System.CommandLine;
+using System.Net.Security;
+using RaftStore.Client;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>The options of every command.</summary>
+internal sealed class GlobalOptions
+{
+    /// <summary>The addresses of <c>scripts/cluster.sh</c>, and of a server started without flags.</summary>
+    public const string DefaultEndpoints = "http://127.0.0.1:7401,http://127.0.0.1:7402,http://127.0.0.1:7403,http://127.0.0.1:7400";
+
+    private const int ClusterIdLength = 16;
+
+    private readonly Option<string?> _endpoints = new("--endpoints")
+    {
+        Description = "Client addresses of one or more nodes, separated by commas. Default: KVCTL_ENDPOINTS, else the saved "
+            + "context in use, else 127.0.0.1 at ports 7401, 7402, 7403 and 7400.",
+        HelpName = "URL,…",
+        Recursive = true,
+    };
+
+    private readonly Option<string?> _context = new("--context")
+    {
+        Description = "A cluster saved with kvctl context add. Default: the one in use.",
+        HelpName = "NAME",
+        Recursive = true,
+    };
+
+    private readonly Option<string?> _clusterId = new("--cluster-id")
+    {
+        Description = "Refuse to talk to any cluster but this one; kvctl status shows the id. Default: KVCTL_CLUSTER_ID, else the id of the "
+            + "saved context.",
+        HelpName = "ID",
+        Recursive = true,
+    };
+
+    private readonly Option<string> _timeout = new("--timeout")
+    {
+        Description = "How long one request may take, retries included, such as 500ms or 10s.",
+        HelpName = "DURATION",
+        Recursive = true,
+        DefaultValueFactory = _ => "10s",
+    };
+
+    private readonly Option<string> _output = new("--output", "-o")
+    {
+        Description = "text, or json for scripts.",
+        HelpName = "text|json",
+        Recursive = true,
+        DefaultValueFactory = _ => "text",
+    };
+
+    private readonly Option<string> _consistency = new("--consistency")
+    {
+        Description = "linearizable: sees every earlier write. stale: whatever the asked node has, even without a quorum.",
+        HelpName = "linearizable|stale",
+        Recursive = true,
+        DefaultValueFactory = _ => "linearizable",
+    };
+
+    private readonly Option<string?> _authorities = File("--cacert", "For https:// endpoints: the authorities to trust, in PEM. Default: KVCTL_CACERT, else "
+        + "those of the saved context or the system.");
+    private readonly Option<string?> _certificate = File("--cert", "A certificate to show to the nodes, in PEM. Default: KVCTL_CERT.");
+    private readonly Option<string?> _key = File("--key", "The key of --cert. Default: KVCTL_KEY.");
+
+    /// <summary>Who uses kvctl.</summary>
+    public Credentials Credentials { get; } = new();
+
+    public void AddTo(RootCommand root)
+    {
+        root.Options.Add(_endpoints);
+        root.Options.Add(_context);
+        root.Options.Add(_clusterId);
+        root.Options.Add(_timeout);
+        root.Options.Add(_output);
+        root.Options.Add(_consistency);
+        root.Options.Add(_authorities);
+        root.Options.Add(_certificate);
+        root.Options.Add(_key);
+        Credentials.AddTo(root);
+    }
+
+    /// <summary>Whether to print JSON.</summary>
+    public bool IsJson(ParseResult parsed) => parsed.GetValue(_output) switch
+    {
+        "json" => true,
+        "text" => false,
+        { } other => throw new UsageException($"--output '{other}' must be text or json"),
+        null => false,
+    };
+
+    public ReadConsistency Consistency(ParseResult parsed) => parsed.GetValue(_consistency) switch
+    {
+        "linearizable" => ReadConsistency.Linearizable,
+        "stale" => ReadConsistency.Stale,
+        var other => throw new UsageException($"--consistency '{other}' must be linearizable or stale"),
+    };
+
+    public TimeSpan Timeout(ParseResult parsed) => Durations.Parse("--timeout", parsed.GetValue(_timeout)!);
+
+    /// <summary>How to use TLS; null for the system's way.</summary>
+    /// <param name="saved">The authorities of the saved context, if it is used.</param>
+    public SslClientAuthenticationOptions? Tls(ParseResult parsed, CommandIo io, string? saved) => TlsFiles.Read(
+        ("--cacert", "--cert", "--key"), Authorities(parsed, io) ?? saved, Path(parsed, io, _certificate, "KVCTL_CERT"), Path(parsed, io, _key, "KVCTL_KEY"));
+
+    /// <summary>The file with the authorities that the user has named; null for none.</summary>
+    public string? Authorities(ParseResult parsed, CommandIo io) => Path(parsed, io, _authorities, "KVCTL_CACERT");
+
+    /// <summary>Which cluster to talk to: the one the command line names, else KVCTL_ENDPOINTS, else the saved context in use.</summary>
+    public Target Target(ParseResult parsed, CommandIo io)
+    {
+        string? given = parsed.GetValue(_endpoints);
+        string? name = parsed.GetValue(_context);
+        if (given is not null && (name is not null || string.IsNullOrWhiteSpace(given)))
+        {
+            throw new UsageException(name is null ? "--endpoints is empty" : "give either --endpoints or --context");
+        }
+
+        string? text = given ?? (name is null ? io.Environment("KVCTL_ENDPOINTS") : null);
+        if (!string.IsNullOrWhiteSpace(text))
+        {
+            return new Target(ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text), AreGiven: true, ClusterId(parsed, io));
+        }
+
+        var file = ContextFile.Read(io);
+        return (name ?? file.Current) is { } used && file.Get(used) is var context
+            ? new Target(ParseEndpoints($"context {used}", context.Endpoints), AreGiven: true, ClusterId(parsed, io) ?? context.ClusterId, context)
+            : new Target(ParseEndpoints("", DefaultEndpoints), AreGiven: false, ClusterId(parsed, io));
+    }
+
+    private static Option<string?> File(string name, string meaning) => new(name) { Description = meaning, HelpName = "FILE", Recursive = true };
+
+    private static string? Path(ParseResult parsed, CommandIo io, Option<string?> option, string variable) =>
+        parsed.GetValue(option) ?? (io.Environment(variable) is { Length: > 0 } path ? path : null);
+
+    private string? ClusterId(ParseResult parsed, CommandIo io)
+    {
+        (string source, string? text) = parsed.GetValue(_clusterId) is { } given
+            ? ("--cluster-id", given) : ("KVCTL_CLUSTER_ID", io.Environment("KVCTL_CLUSTER_ID"));
+        string id = text?.Trim() ?? "";
+        return id.Length == 0 ? null
+            : id.Length == ClusterIdLength && id.All(char.IsAsciiHexDigit) ? id.ToLowerInvariant()
+            : throw new UsageException($"{source} '{id}' is not a cluster's id: that is {ClusterIdLength} hexadecimal digits, and kvctl status shows it");
+    }
+
+    /// <summary>Parses addresses that are separated by commas.</summary>
+    /// <exception cref="UsageException">One is not an address, or there is none.</exception>
+    public static List<Uri> ParseEndpoints(string source, string text)
+    {
+        var endpoints = new List<Uri>();
+        foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
+        {
+            string url = part.Contains("://", StringComparison.Ordinal) ? part : "http://" + part;
+            if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) || endpoint.Scheme is not ("http" or "https")
+                || endpoint.PathAndQuery != "/" || endpoint.UserInfo.Length > 0 || endpoint.Fragment.Length > 0)
+            {
+                throw new UsageException($"{source}: '{part}' is not http://HOST:PORT or https://HOST:PORT");
+            }
+
+            if (!endpoints.Contains(endpoint))
+            {
+                endpoints.Add(endpoint);
+            }
+        }
+
+        return endpoints.Count > 0 ? endpoints : throw new UsageException($"{source} names no endpoint");
+    }
+}
+
+/// <summary>The cluster that a command talks to.</summary>
+/// <param name="Endpoints">Client addresses of its nodes.</param>
+/// <param name="AreGiven">Whether the user named them. If not, they are the default ones, and some of those are usually unused.</param>
+/// <param name="ClusterId">The id that it must have; null if the endpoints decide.</param>
+/// <param name="Context">The saved context that it comes from, or null.</param>
+internal sealed record Target(IReadOnlyList<Uri> Endpoints, bool AreGiven, string? ClusterId, SavedContext? Context = null);

@@ -1,0 +1,110 @@
+using System.CommandLine;
+using System.Net.Http.Headers;
+using System.Net.Security;
+using System.Text;
+using RaftStore.Client;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>One run of a command: its options, its client and its output.</summary>
+internal sealed class Session : IDisposable
+{
+    /// <summary>Names the lock under which this program runs; see <c>kvctl lock</c>. Then its writes need that lock.</summary>
+    public const string FenceVariable = "RAFTSTORE_FENCE";
+
+    private const int MaxKeyBytes = Kv.KvCommand.MaxKeyBytes;
+
+    private RaftStoreClient? _client;
+
+    private readonly Lazy<SslClientAuthenticationOptions?> _tls;
+    private readonly Lazy<AuthenticationHeaderValue?> _authorization;
+
+    public Session(ParseResult parsed, GlobalOptions options, CommandIo io)
+    {
+        Parsed = parsed;
+        Io = io;
+        IsJson = options.IsJson(parsed);
+        Consistency = options.Consistency(parsed);
+        Timeout = options.Timeout(parsed);
+        Target target = options.Target(parsed, io);
+        _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.Authorities));
+        ClusterId = target.ClusterId;
+        Endpoints = target.Endpoints;
+        EndpointsAreGiven = target.AreGiven;
+        IsContext = target.Context is not null;
+        _authorization = new Lazy<AuthenticationHeaderValue?>(() => options.Credentials.Read(parsed, io, target.Endpoints, HasCertificate));
+    }
+
+    public ParseResult Parsed { get; }
+
+    public CommandIo Io { get; }
+
+    public bool IsJson { get; }
+
+    public ReadConsistency Consistency { get; }
+
+    public TimeSpan Timeout { get; }
+
+    /// <summary>How to use TLS; null for the system's way.</summary>
+    public SslClientAuthenticationOptions? Tls => _tls.Value;
+
+    /// <summary>Whether the user has given a certificate of their own.</summary>
+    public bool HasCertificate => Tls?.ClientCertificateContext is not null;
+
+    /// <summary>Who the user is; null if they have not said so.</summary>
+    public AuthenticationHeaderValue? Authorization => _authorization.Value;
+
+    /// <summary>The id of the cluster that the user named; null for any.</summary>
+    public string? ClusterId { get; }
+
+    public IReadOnlyList<Uri> Endpoints { get; }
+
+    /// <summary>Whether the user named the endpoints. If not, they are the default ones, and some of those are usually unused.</summary>
+    public bool EndpointsAreGiven { get; }
+
+    /// <summary>Whether the endpoints come from a saved context.</summary>
+    public bool IsContext { get; }
+
+    public RaftStoreClient Client => _client ??= new RaftStoreClient(new RaftStoreClientOptions
+    {
+        Endpoints = Endpoints,
+        EndpointsAreGuesses = !EndpointsAreGiven,
+        ClusterId = ClusterId,
+        Fence = Io.Environment(FenceVariable) is { Length: > 0 } fence
+            ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'") : null,
+        Timeout = Timeout,
+        Tls = Tls,
+        Authorization = Authorization,
+    });
+
+    /// <summary>Whether the command has begun to talk to the cluster.</summary>
+    public bool HasClient => _client is not null;
+
+    public void Dispose() => _client?.Dispose();
+
+    /// <summary>The bytes of a key or prefix from the command line.</summary>
+    /// <exception cref="UsageException">The argument is not UTF-8, or longer than any key.</exception>
+    public static byte[] KeyBytes(string what, string text)
+    {
+        byte[] bytes = Utf8Bytes(what, text);
+        return bytes.Length switch
+        {
+            0 when what == "key" => throw new UsageException("the key is empty; it needs at least one byte"),
+            > MaxKeyBytes => throw new UsageException($"the {what} has {bytes.Length} bytes, more than {MaxKeyBytes}"),
+            _ => bytes,
+        };
+    }
+
+    /// <summary>The bytes of an argument, exactly as the user typed it.</summary>
+    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. Using that would change another key.</remarks>
+    public static byte[] Utf8Bytes(string what, string text) => text.Contains('\uFFFD', StringComparison.Ordinal)
+        ? throw new UsageException($"the {what} is not valid UTF-8")
+        : Encoding.UTF8.GetBytes(text);
+
+    /// <summary>Writes text or JSON to standard output. Escapes control characters in text.</summary>
+    public void Print(string text) => Io.Output.Write(Encoding.UTF8.GetBytes(IsJson ? text : Escape.Terminal(text)));
+
+    /// <summary>Writes one line to standard error, escaped in the same way.</summary>
+    public void Note(string line) => Io.Note(line);
+}

@@ -1,0 +1,79 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Simulation;
+
+namespace RaftStore.Kvctl.Sim;
+
+/// <summary><c>sim</c>: simulates whole clusters under faults, in virtual time.</summary>
+internal static class SimCommand
+{
+    /// <summary>More seeds than anybody will ever run, and the sum of two such numbers does not overflow.</summary>
+    private const ulong MaxSeed = long.MaxValue / 2;
+
+    public static Command Create(GlobalOptions options, CommandIo io)
+    {
+        var seed = new Option<string?>(
+            "--seed")
+        {
+            Description = "Runs this seed and prints what happened. A seed gives the same run on every machine; the last line is its trace hash.",
+            HelpName = "N"
+        };
+        var seeds = new Option<string?>(
+            "--seeds")
+        { Description = "Runs this many seeds on all cores and names those that broke a rule.", HelpName = "N" };
+        var first = new Option<string?>("--first") { Description = "The first seed of --seeds. Default: 1", HelpName = "F" };
+        var command = new Command("sim",
+            "Simulates a cluster with failing disks, networks and processes, and checks its promises after every step. Needs no running node and writes no "
+            + "file. Exits with 6 if a rule was broken, or if 1000 or more seeds missed a rare situation that they should cover.")
+        {
+            seed, seeds, first,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        {
+            if (session.IsJson)
+            {
+                throw new UsageException("sim has no JSON output");
+            }
+
+            SimRequest request = Check(
+                Parse("--seed", session.Parsed.GetValue(seed)), Parse("--seeds", session.Parsed.GetValue(seeds)),
+                    Parse("--first", session.Parsed.GetValue(first)));
+            using var output = new StreamWriter(io.Output, new UTF8Encoding(false), leaveOpen: true) { AutoFlush = io.IsOutputTerminal };
+
+            // Only this command loads the simulator.
+            return Task.FromResult(Run(request, output, io.Error, cancellationToken));
+        });
+        return command;
+    }
+
+    private static int Run(SimRequest request, TextWriter output, TextWriter progress, CancellationToken cancellationToken) => request.IsStory
+        ? Story.Tell(request.First, output)
+        : Batch.Run(request.First, request.Count, output, progress, "kvctl sim --seed", cancellationToken);
+
+    private static SimRequest Check(ulong? seed, ulong? seeds, ulong? first) => (seed, seeds, first) switch
+    {
+        ({ } one, null, null) => new SimRequest(IsStory: true, one, 1),
+        (null, 0, _) => throw new UsageException("--seeds '0' is too few: give at least 1"),
+        (null, { } count, _) => new SimRequest(IsStory: false, first ?? 1, count),
+        ({ }, null, { }) => throw new UsageException("--first only works with --seeds"),
+        (null, null, _) => throw new UsageException("sim needs --seed or --seeds"),
+        _ => throw new UsageException("give either --seed or --seeds, not both"),
+    };
+
+    private static ulong? Parse(string name, string? text)
+    {
+        if (text is null)
+        {
+            return null;
+        }
+
+        return ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out ulong number) && number < MaxSeed
+            ? number
+            : throw new UsageException($"{name} '{text}' is not a whole number from 0 to {MaxSeed - 1}");
+    }
+
+    private sealed record SimRequest(bool IsStory, ulong First, ulong Count);
+}

@@ -1,0 +1,78 @@
+using System.CommandLine;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Snapshots;
+
+/// <summary><c>snapshot save</c>, <c>inspect</c> and <c>restore</c>: backups, and new clusters from them.</summary>
+internal static class SnapshotCommand
+{
+    private const string DefaultName = "n1";
+
+    /// <summary>Where a server started without flags listens for peers.</summary>
+    private const string DefaultPeer = "127.0.0.1:7500";
+
+    public static Command Create(GlobalOptions options, CommandIo io) =>
+        new("snapshot", "Backs up the whole store to a file, checks that file, or starts a new cluster from it.")
+        {
+            CreateSave(options, io),
+            CreateInspect(options, io),
+            CreateRestore(options, io),
+        };
+
+    private static Command CreateSave(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> file = File("The file to write. An older one is replaced only after the new one is complete and verified.");
+        var command = new Command("save", "Saves the whole store, as of one revision. --timeout limits how long a node may be silent.") { file };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+            SnapshotSave.RunAsync(session, session.Parsed.GetValue(file)!, cancellationToken));
+        return command;
+    }
+
+    private static Command CreateInspect(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> file = File("The file to check.");
+        var command = new Command("inspect",
+            "Checks every byte of a snapshot and shows what it holds. Exits with 6 if it is damaged, and says where.") { file };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+            Task.FromResult(SnapshotFiles.Inspect(session, session.Parsed.GetValue(file)!)));
+        return command;
+    }
+
+    private static Command CreateRestore(GlobalOptions options, CommandIo io)
+    {
+        Argument<string> file = File("The snapshot.");
+        var data = new Option<string>("--data")
+        {
+            Description = "The data directory to create. It must be empty or not exist.",
+            HelpName = "DIR",
+            Required = true
+        };
+        var name = new Option<string>("--name")
+        {
+            Description = "The name of the new cluster's only member.",
+            HelpName = "NAME",
+            DefaultValueFactory = _ => DefaultName
+        };
+        var peer = new Option<string>("--peer")
+        {
+            Description = "The address that later members will dial.",
+            HelpName = "HOST:PORT",
+            DefaultValueFactory = _ => DefaultPeer
+        };
+        var bump = new Option<long?>("--bump-revision") { Description = Node.NewCluster.BumpHelp, HelpName = "N" };
+        var command = new Command("restore",
+            "Creates a new cluster of one member, with a new id, from a snapshot. No running node is needed. Then start it: raftstore --name NAME "
+            + "--data DIR")
+        {
+            file, data, name, peer, bump,
+        };
+        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) => Task.FromResult(SnapshotFiles.Restore(
+            session,
+            session.Parsed.GetValue(file)!,
+            new RestoreTarget(session.Parsed.GetValue(data)!, session.Parsed.GetValue(name)!, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(bump)))));
+        return command;
+    }
+
+    private static Argument<string> File(string description) => new("FILE") { Description = description };
+}

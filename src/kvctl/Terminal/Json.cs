@@ -1,0 +1,95 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Unicode;
+using RaftStore.Client;
+
+namespace RaftStore.Kvctl.Terminal;
+
+/// <summary>Writes JSON without reflection.</summary>
+internal static class Json
+{
+    private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    /// <summary>One object on one line.</summary>
+    public static string Write(Action<Utf8JsonWriter> members)
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(buffer, Options))
+        {
+            json.WriteStartObject();
+            members(json);
+            json.WriteEndObject();
+        }
+
+        return Encoding.UTF8.GetString(buffer.WrittenSpan);
+    }
+
+    /// <summary>A writer for answers that are too long for memory.</summary>
+    public static Utf8JsonWriter To(Stream stream) => new(stream, Options);
+
+    /// <summary>The fields of an item, as in the API: plain strings if key and value are UTF-8, else base64.</summary>
+    public static void WriteItem(Utf8JsonWriter json, KvItem item, bool withValue = true)
+    {
+        WritePair(json, item.Key.Span, item.Value.Span, withValue);
+        json.WriteNumber("createRevision", item.CreateRevision);
+        json.WriteNumber("modRevision", item.ModRevision);
+        json.WriteNumber("version", item.Version);
+        WriteOptional(json, "lease", item.Lease == 0 ? null : item.Lease.ToString(CultureInfo.InvariantCulture));
+    }
+
+    /// <summary>A key and its value, and how both are encoded.</summary>
+    public static void WritePair(Utf8JsonWriter json, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool withValue = true)
+    {
+        bool isText = Utf8.IsValid(key) && (!withValue || Utf8.IsValid(value));
+        WriteBytes(json, "key", key, isText);
+        if (withValue)
+        {
+            WriteBytes(json, "value", value, isText);
+        }
+
+        json.WriteString("encoding", isText ? "utf8" : "base64");
+    }
+
+    /// <summary>A list of strings.</summary>
+    public static void WriteTexts(Utf8JsonWriter json, string name, IEnumerable<string> texts)
+    {
+        json.WriteStartArray(name);
+        foreach (string text in texts)
+        {
+            json.WriteStringValue(text);
+        }
+
+        json.WriteEndArray();
+    }
+
+    public static void WriteOptional(Utf8JsonWriter json, string name, string? value)
+    {
+        if (value is not null)
+        {
+            json.WriteString(name, value);
+        }
+    }
+
+    public static void WriteOptional(Utf8JsonWriter json, string name, long? value)
+    {
+        if (value is { } number)
+        {
+            json.WriteNumber(name, number);
+        }
+    }
+
+    private static void WriteBytes(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes, bool isText)
+    {
+        if (isText)
+        {
+            json.WriteString(name, bytes);
+        }
+        else
+        {
+            json.WriteBase64String(name, bytes);
+        }
+    }
+}

@@ -1,0 +1,92 @@
+using System.ComponentModel;
+using System.Runtime.InteropServices;
+
+namespace RaftStore.Kvctl.Terminal;
+
+/// <summary>The process's standard output. Unlike the console's own stream, it reports when nobody reads it any more, as in
+/// <c>kvctl watch … | head</c>.</summary>
+internal sealed partial class StandardOutput : Stream
+{
+    private const int File = 1;
+    private const int Interrupted = 4;
+    private const int TryAgain = 11;
+
+    /// <inheritdoc/>
+    public override bool CanRead => false;
+
+    /// <inheritdoc/>
+    public override bool CanSeek => false;
+
+    /// <inheritdoc/>
+    public override bool CanWrite => true;
+
+    /// <inheritdoc/>
+    public override long Length => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    /// <summary>Opens it.</summary>
+    public static Stream Open() => OperatingSystem.IsLinux() ? new StandardOutput() : Console.OpenStandardOutput();
+
+    /// <inheritdoc/>
+    public override void Flush()
+    {
+        // Nothing is kept back.
+    }
+
+    /// <inheritdoc/>
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
+
+    /// <inheritdoc/>
+    /// <exception cref="OutputException">It cannot be written.</exception>
+    public override void Write(ReadOnlySpan<byte> buffer)
+    {
+        while (!buffer.IsEmpty)
+        {
+            nint written = WriteFile(File, buffer, (nuint)buffer.Length);
+            if (written >= 0)
+            {
+                buffer = buffer[(int)written..];
+                continue;
+            }
+
+            int error = Marshal.GetLastPInvokeError();
+            if (error == TryAgain)
+            {
+                // Another program has made a shared terminal or pipe non-blocking, and it is full.
+                Thread.Sleep(1);
+            }
+            else if (error != Interrupted)
+            {
+                throw new OutputException(error);
+            }
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "write", SetLastError = true)]
+    private static partial nint WriteFile(int file, ReadOnlySpan<byte> bytes, nuint count);
+}
+
+/// <summary>The standard output cannot be written.</summary>
+/// <param name="error">The system's number for the reason.</param>
+internal sealed class OutputException(int error) : Exception($"cannot write the output: {new Win32Exception(error).Message}")
+{
+    private const int BrokenPipe = 32;
+
+    /// <summary>True if whoever read it has left, and needs no more.</summary>
+    public bool IsUnwanted => error == BrokenPipe;
+}

@@ -1,0 +1,33 @@
+using System.Globalization;
+using System.Text;
+
+namespace RaftStore.Kvctl.Terminal;
+
+/// <summary>Breaks text between its words, and counts things.</summary>
+internal static class Words
+{
+    /// <summary>"1 key", "2 keys".</summary>
+    public static string Count(long count, string noun) => string.Create(CultureInfo.InvariantCulture, $"{count} {noun}{(count == 1 ? "" : "s")}");
+
+    /// <summary>Breaks lines so that they fit a width. A word that is longer than that stays whole.</summary>
+    public static string Wrap(string text, int width) => string.Join('\n', text.Split('\n').Select(line => WrapLine(line, width)));
+
+    private static string WrapLine(string line, int width)
+    {
+        if (line.Length <= width)
+        {
+            return line;
+        }
+
+        var wrapped = new StringBuilder();
+        int used = 0;
+        foreach (string word in line.Split(' '))
+        {
+            bool isNewLine = used > 0 && used + 1 + word.Length > width;
+            wrapped.Append(used == 0 ? "" : isNewLine ? "\n" : " ").Append(word);
+            used = isNewLine || used == 0 ? word.Length : used + 1 + word.Length;
+        }
+
+        return wrapped.ToString();
+    }
+}

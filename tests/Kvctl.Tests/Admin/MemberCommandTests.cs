@@ -1,0 +1,37 @@
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Admin;
+
+/// <summary><c>member list</c> and <c>member replace</c>, with a replacement that has the name of the member that it replaces.</summary>
+public sealed class MemberCommandTests
+{
+    private const string Cluster = """
+        {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":9,"members":[
+         {"id":"1","name":"n1","role":"voter","peer":"h:1","client":"http://h:11","healthy":true},
+         {"id":"2","name":"n2","role":"voter","peer":"h:2","client":"http://h:12","healthy":true},
+         {"id":"4","name":"n1","role":"learner","peer":"h:4","client":"","healthy":false}]}
+        """;
+
+    [Fact]
+    public async Task List_ReplacementWithTheLeadersName_ShowsOneLeader()
+    {
+        using var server = new ScriptedServer(_ => Reply.Json(200, Cluster));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "member", "list");
+
+        Assert.Equal(0, ran.Code);
+        string leader = Assert.Single(ran.Text.Split('\n'), line => line.Contains("leader", StringComparison.Ordinal));
+        Assert.Contains("h:11", leader, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Replace_EndpointOfTheOldMember_AdvisesToJoinAtAnother()
+    {
+        using var server = new ScriptedServer(request => Reply.Json(200, request.Method == "POST" ? """{"id":"4","name":"n1","members":[]}""" : Cluster));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "member", "replace", "n1", "--peer", "h:4");
+
+        Assert.Equal((0, ""), (ran.Code, ran.Error));
+        Assert.Contains("--peer-listen h:4 --join http://h:12\n", ran.Text, StringComparison.Ordinal);
+    }
+}

@@ -1,0 +1,258 @@
+using System.Globalization;
+using System.Text.Json;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Admin;
+
+public sealed class StatusCommandTests
+{
+    [Fact]
+    public async Task Status_AllHealthy_IsATableSortedByName()
+    {
+        using ScriptedServer two = Node("n2", "follower", "n1", applied: 98);
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n2", two.Endpoint), ("n1", null)]);
+
+        Shell.Ran ran = await Shell.RunAsync([two.Endpoint, one.Endpoint], "status");
+
+        string[] lines = [.. ran.Text.Split('\n').Where(line => line.Trim().Length > 0)];
+        Assert.Equal("cluster 000000000000000c, leader n1, term 4", lines[0]);
+        lines = lines[1..];
+        Assert.Equal(["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state", "hash", "health"],
+            Words(lines[0]));
+        Assert.Equal(["n1", one.Endpoint.Authority, "leader", "4", "n1", "100", "100", "0", "50", "7", "0011aabb", "@1000", "healthy"], Words(lines[2]));
+        Assert.Equal(["n2", two.Endpoint.Authority, "follower", "4", "n1", "100", "98", "2", "50", "7", "0011aabb", "@1000", "healthy"], Words(lines[3]));
+        Assert.Equal((0, ""), (ran.Code, ran.Error));
+    }
+
+    [Fact]
+    public async Task Status_MemberNotInEndpoints_IsAskedToo()
+    {
+        using ScriptedServer two = Node("n2", "follower", "n1", applied: 98);
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null), ("n2", two.Endpoint)]);
+
+        Shell.Ran ran = await Shell.RunAsync(one, "status", "-o", "json");
+
+        JsonElement members = JsonDocument.Parse(ran.Text).RootElement.GetProperty("members");
+        Assert.Equal(["n1", "n2"], members.EnumerateArray().Select(member => member.GetProperty("name").GetString()));
+        Assert.All(members.EnumerateArray(), member => Assert.True(member.GetProperty("reachable").GetBoolean()));
+    }
+
+    [Fact]
+    public async Task Status_MemberDown_IsUnreachable()
+    {
+        Uri gone = ScriptedServer.RefusingEndpoint();
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null), ("n2", gone)]);
+
+        Shell.Ran ran = await Shell.RunAsync([one.Endpoint, gone], "status", "-o", "json");
+
+        JsonElement json = JsonDocument.Parse(ran.Text).RootElement;
+        JsonElement other = json.GetProperty("members")[1];
+        Assert.Equal(2, json.GetProperty("members").GetArrayLength());
+        Assert.Equal(("n2", gone.Authority, false, "unreachable"), (
+            other.GetProperty("name").GetString(), other.GetProperty("address").GetString(), other.GetProperty("reachable").GetBoolean(),
+                other.GetProperty("health").GetString()));
+        Assert.Equal(0, ran.Code);
+    }
+
+    [Fact]
+    public async Task Status_NoLeader_ExitsWith4()
+    {
+        using ScriptedServer one = Node("n1", "candidate", null, applied: 100, members: () => [("n1", null)]);
+
+        Shell.Ran ran = await Shell.RunAsync(one, "status");
+
+        Assert.Equal((4, "kvctl: there is no leader: the cluster answers only stale reads (--consistency stale)"), (ran.Code, ran.Error.TrimEnd()));
+        Assert.Contains("no leader", ran.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Status_Forming_SaysSo()
+    {
+        using var server = new ScriptedServer(request => request.Target == "/v1/status"
+            ? Reply.Json(200, """{"name":"n1","phase":"forming","version":"0.1.0"}""")
+            : Reply.Problem(503, "forming", null));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "status", "-o", "json");
+
+        Assert.Equal("forming", JsonDocument.Parse(ran.Text).RootElement.GetProperty("members")[0].GetProperty("health").GetString());
+        Assert.Equal(4, ran.Code);
+    }
+
+    [Fact]
+    public async Task Status_LeaderUnreachable_IgnoresHealthFromFollowers()
+    {
+        using ScriptedServer two = Node("n2", "follower", "n1", applied: 98, members: () => [("n1", ScriptedServer.RefusingEndpoint()), ("n2", null)],
+            healthy: false);
+
+        Shell.Ran ran = await Shell.RunAsync(two, "status", "-o", "json");
+
+        Assert.Equal(["unreachable", "healthy"],
+            JsonDocument.Parse(ran.Text).RootElement.GetProperty("members").EnumerateArray().Select(member => member.GetProperty("health").GetString()));
+    }
+
+    [Fact]
+    public async Task Status_MemberCutOffFromLeader_IsShown()
+    {
+        using ScriptedServer two = Node("n2", "follower", "n1", applied: 98);
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n2", two.Endpoint)], healthy: false);
+
+        Shell.Ran ran = await Shell.RunAsync(one, "status", "-o", "json");
+
+        Assert.Contains("cut off from leader", ran.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Status_NoNodeAnswers_ExitsWith4AndNamesThem()
+    {
+        Uri gone = ScriptedServer.RefusingEndpoint();
+
+        Shell.Ran text = await Shell.RunAsync([gone], "status");
+        Shell.Ran json = await Shell.RunAsync([gone], "status", "-o", "json");
+
+        Assert.Equal((4, ""), (text.Code, text.Text));
+        Assert.Contains(gone.Authority, text.Error, StringComparison.Ordinal);
+        Assert.Equal((4, JsonValueKind.Null), (json.Code, JsonDocument.Parse(json.Text).RootElement.GetProperty("leader").ValueKind));
+    }
+
+    [Fact]
+    public async Task Status_StateHashesDiffer_ExitsWith6()
+    {
+        using ScriptedServer two = Node("n2", "follower", "n1", applied: 98, hash: "ffff0000");
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null), ("n2", two.Endpoint)]);
+
+        Shell.Ran ran = await Shell.RunAsync(one, "status");
+
+        Assert.Equal(6, ran.Code);
+        Assert.Contains("the states of n1 and n2 differ at applied index 1000", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Status_On80Columns_ShowsWholeWordsAndHealth()
+    {
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null), ("n2", ScriptedServer.RefusingEndpoint())]);
+
+        Shell.Ran ran = await Shell.RunAsync(["status", "--endpoints", one.Endpoint.ToString()], [], isTerminal: true, _ => null);
+
+        string[] lines = ran.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        Assert.All(lines, line => Assert.InRange(line.Length, 1, 80));
+        Assert.Equal(["member", "address", "role", "lag", "revision", "keys", "health"], Words(lines[1]).Where(word => word is not ("term" or "commit")));
+        Assert.EndsWith("healthy", lines[3], StringComparison.Ordinal);
+        Assert.EndsWith("unreachable", lines[4], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Status_DeadNode_HasNoLag()
+    {
+        using ScriptedServer one = new(request => request.Target == "/v1/status"
+            ? Reply.Json(200, """{"id":"1","name":"n1","role":"leader","term":4,"leader":"n1","commitIndex":100,"appliedIndex":100}""")
+            : Reply.Json(200, $$"""
+                {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","healthy":true,"lag":0},
+                {"id":"2","name":"n2","healthy":false,"lag":987654321,"client":"{{ScriptedServer.RefusingEndpoint()}}"}]}
+                """));
+
+        Shell.Ran status = await Shell.RunAsync(one, "status", "-o", "json");
+        Shell.Ran members = await Shell.RunAsync(one, "member", "list");
+
+        JsonElement dead = JsonDocument.Parse(status.Text).RootElement.GetProperty("members")[1];
+        Assert.False(dead.TryGetProperty("lag", out _), status.Text);
+        Assert.DoesNotContain("987654321", members.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Status_EndpointsOfTwoClusters_SaysSoAndExitsWith2()
+    {
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null)]);
+        using ScriptedServer two = new(_ => Reply.Json(200, """{"id":"1","name":"n1","clusterId":"other","role":"leader","term":9,"leader":"n1"}"""));
+        using ScriptedServer three = Node("n2", "follower", "n1", applied: 100);
+
+        Shell.Ran ran = await Shell.RunAsync([two.Endpoint, one.Endpoint, three.Endpoint], "status");
+        Shell.Ran named = await Shell.RunAsync([two.Endpoint, one.Endpoint], "status", "--cluster-id", "000000000000000c");
+
+        Assert.Equal((2, 0), (ran.Code, named.Code));
+        Assert.StartsWith("cluster 000000000000000c, leader n1, term 4\n", ran.Text, StringComparison.Ordinal);
+        Assert.Contains($"{two.Endpoint.Authority} belongs to another cluster, other. ", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task MemberList_WithoutALeader_CallsNobodyUnreachable()
+    {
+        using ScriptedServer one = new(_ => Reply.Json(200, """
+            {"clusterId":"000000000000000c","leader":null,"term":4,"commitIndex":1,"members":[{"id":"1","name":"n1","role":"voter","healthy":false}]}
+            """));
+
+        Shell.Ran ran = await Shell.RunAsync(one, "member", "list");
+
+        Assert.Contains("unknown", ran.Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("unreachable", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("no leader answers", ran.Error, StringComparison.Ordinal);
+    }
+
+    // Defect: the row of the dead member had the state of its replacement.
+    [Fact]
+    public async Task Status_ReplacementSharesTheName_ShowsBoth()
+    {
+        using ScriptedServer replacement = Node("n2", "follower", "n1", applied: 98, id: 4);
+        using ScriptedServer one = new(request => request.Target == "/v1/status"
+            ? Reply.Json(200, """{"id":"1","name":"n1","clusterId":"000000000000000c","role":"leader","term":4,"leader":"n1","commitIndex":100}""")
+            : Reply.Json(200, $$"""
+                {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","role":"voter","healthy":true},
+                {"id":"2","name":"n2","role":"voter","healthy":false,"client":"{{ScriptedServer.RefusingEndpoint()}}"},
+                {"id":"4","name":"n2","role":"learner","healthy":true,"client":"{{replacement.Endpoint}}"}]}
+                """));
+
+        Shell.Ran json = await Shell.RunAsync([one.Endpoint, replacement.Endpoint], "status", "-o", "json");
+        Shell.Ran table = await Shell.RunAsync(one, "status");
+
+        Assert.Equal([("1", "healthy"), ("2", "unreachable"), ("4", "healthy")],
+            JsonDocument.Parse(json.Text).RootElement.GetProperty("members").EnumerateArray()
+                .Select(member => (member.GetProperty("id").GetString(), member.GetProperty("health").GetString())));
+        Assert.All(["n2 (id 2)", "n2 (id 4)"], name => Assert.Contains(name, table.Text, StringComparison.Ordinal));
+        Assert.DoesNotContain("n1 (id", table.Text, StringComparison.Ordinal);
+    }
+
+    // Defect: the member was called healthy.
+    [Theory]
+    [InlineData("status")]
+    [InlineData("member", "list")]
+    public async Task Members_OneReceivesASnapshot_IsShown(params string[] command)
+    {
+        using ScriptedServer two = Node("n2", "follower", "n1", applied: 0);
+        using ScriptedServer one = new(request => request.Target == "/v1/status"
+            ? Reply.Json(200, """{"id":"1","name":"n1","clusterId":"000000000000000c","role":"leader","term":4,"leader":"n1","commitIndex":100}""")
+            : Reply.Json(200, $$"""
+                {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","role":"voter","healthy":true},
+                {"id":"2","name":"n2","role":"voter","healthy":true,"client":"{{two.Endpoint}}","snapshot":{"heldBytes":35,"bytes":100} }]}
+                """));
+
+        Shell.Ran ran = await Shell.RunAsync(one, command);
+
+        string row = ran.Text.Split('\n').Single(line => line.Contains("n2 ", StringComparison.Ordinal));
+        Assert.EndsWith("receiving snapshot, 35 %", row.TrimEnd(), StringComparison.Ordinal);
+    }
+
+    private static string[] Words(string line) => line.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+
+    private static ScriptedServer Node(
+        string name, string role, string? leader, long applied, Func<(string Name, Uri? Client)[]>? members = null, string hash = "0011aabbccddeeff",
+            bool healthy = true, int? id = null)
+    {
+        string leaderJson = leader is null ? "null" : $"\"{leader}\"";
+        string status = $$$"""{"id":"{{{id?.ToString(CultureInfo.InvariantCulture) ?? name[1..]}}}","name":"{{{name}}}","clusterId":"000000000000000c","role":"{{{role}}}","term":4,"leader":{{{leaderJson}}},"commitIndex":100,"appliedIndex":{{{applied}}},"revision":50,"keys":7,"stateHash":{"index":1000,"hash":"{{{hash}}}"}}""";
+        return new ScriptedServer(request =>
+        {
+            if (request.Target == "/v1/status")
+            {
+                return Reply.Json(200, status);
+            }
+
+            if (members is null)
+            {
+                return Reply.Problem(503, "no-leader", null);
+            }
+
+            IEnumerable<string> listed = members().Select(member =>
+                $$"""{"id":"{{member.Name[1..]}}","name":"{{member.Name}}","role":"voter","healthy":{{(healthy ? "true" : "false")}},"client":{{(member.Client is null ? "null" : $"\"{member.Client}\"")}}}""");
+            return Reply.Json(200, $$"""{"clusterId":"000000000000000c","leader":{{leaderJson}},"term":4,"commitIndex":100,"members":[{{string.Join(',', listed)}}]}""");
+        });
+    }
+}

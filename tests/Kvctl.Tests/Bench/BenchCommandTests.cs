@@ -1,0 +1,203 @@
+using System.Text.Json;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Bench;
+
+/// <summary>The load generator over real sockets, with one client per thread (2), and with many on one thread (8).</summary>
+[Trait("Speed", "Slow")]
+public sealed class BenchCommandTests
+{
+    private const string Written = """{"revision":7,"version":1}""";
+    private const string Led = """{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":[]}""";
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(8)]
+    public async Task Bench_Put_CountsEveryAnswerAndWritesAKeyOnce(int clients)
+    {
+        using var server = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
+
+        JsonElement json = await RunAsync(0, server, "put", "--clients", $"{clients}", "--value-size", "33");
+
+        JsonElement run = Assert.Single(json.GetProperty("runs").EnumerateArray());
+        ScriptedRequest[] puts = [.. server.Requests.Where(request => request.Method == "PUT")];
+        Assert.InRange(run.GetProperty("operations").GetInt64(), 1, puts.Length);
+        Assert.Equal(puts.Length, puts.Select(request => request.Target).Distinct().Count());
+        Assert.All(puts, request => Assert.Equal(33, request.Body.Length));
+        Assert.Empty(run.GetProperty("errors").EnumerateObject());
+        Assert.True(run.GetProperty("latencyMs").GetProperty("p50").GetDouble() > 0);
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(8)]
+    public async Task Bench_Get_WritesTheKeysFirstAndReadsOnlyThose(int clients)
+    {
+        using var server = new ScriptedServer(request => request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)) { Cluster = Led };
+
+        JsonElement json = await RunAsync(0, server, "get", "--clients", $"{clients}", "--keys", "20");
+
+        var written = server.Requests.Where(request => request.Method == "PUT").Select(request => request.Target).ToHashSet();
+        Assert.Equal(20, written.Count);
+        Assert.All(server.Requests.Where(request => request.Method == "GET" && request.Target != "/v1/status"),
+            request => Assert.Contains(request.Target, written));
+        Assert.Empty(json.GetProperty("runs")[0].GetProperty("errors").EnumerateObject());
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(8)]
+    public async Task Bench_Errors_AreCountedByStatusAndOutcome(int clients)
+    {
+        using var server = new ScriptedServer((_, before) => (before % 4) switch
+        {
+            0 => Reply.Problem(503, "no-leader", "not-applied"),
+            1 => Reply.Problem(504, "timed-out", "unknown"),
+            2 => Reply.Close,
+            _ => Reply.Json(200, Written),
+        })
+        { Cluster = Led };
+
+        JsonElement json = await RunAsync(0, server, "put", "--clients", $"{clients}");
+
+        JsonElement errors = json.GetProperty("runs")[0].GetProperty("errors");
+        Assert.Equal(["503 not-applied", "504 unknown", "connection closed"], errors.EnumerateObject().Select(error => error.Name));
+        Assert.All(errors.EnumerateObject(), error => Assert.True(error.Value.GetInt64() > 0));
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(8)]
+    public async Task Bench_NothingSucceeds_ExitsWith4(int clients)
+    {
+        using var server = new ScriptedServer(request => request.Target == "/v1/status" ? Reply.Json(200, "{}") : Reply.Empty(500)) { Cluster = Led };
+
+        JsonElement json = await RunAsync(4, server, "put", "--clients", $"{clients}");
+
+        Assert.Equal(0, json.GetProperty("runs")[0].GetProperty("operations").GetInt64());
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(8)]
+    public async Task Bench_NodeStops_UsesTheOther(int clients)
+    {
+        using var stays = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
+        ScriptedServer? goes = null;
+        goes = new ScriptedServer((_, before) =>
+        {
+            if (before > 20)
+            {
+                goes!.Dispose();
+                return Reply.Close;
+            }
+
+            return Reply.Json(200, Written);
+        })
+        { Cluster = Led };
+
+        Shell.Ran ran = await Shell.RunAsync([goes.Endpoint, stays.Endpoint], "bench", "put", "--clients", $"{clients}", "--duration", "1s", "--warmup",
+            "200ms", "-o", "json");
+
+        Assert.Equal(0, ran.Code);
+        Assert.True(stays.Connections > clients / 2, $"{stays.Connections} connections");
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(6)]
+    public async Task Bench_ValueLargerThanTheSocketsBuffers_ArrivesWhole(int keys)
+    {
+        using var server = new ScriptedServer(request => request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)) { Cluster = Led };
+
+        // On a busy machine no read may succeed within the second that is measured: the values were written before it.
+        await Shell.RunAsync(server,
+            ["bench", "get", "--clients", "1", "--keys", $"{keys}", "--value-size", "8000000", "--duration", "1s", "--warmup", "200ms"]);
+
+        Assert.All(server.Requests.Where(request => request.Method == "PUT"), request => Assert.Equal(8_000_000, request.Body.Length));
+        Assert.Equal(keys, server.Requests.Where(request => request.Method == "PUT").Select(request => request.Target).Distinct().Count());
+    }
+
+    [Fact]
+    public async Task Bench_Mixed_ReportsReadsAndWritesApart()
+    {
+        using var server = new ScriptedServer(request => request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)) { Cluster = Led };
+
+        JsonElement run = (await RunAsync(0, server, "mixed", "--keys", "5", "--clients", "1")).GetProperty("runs")[0];
+
+        Assert.True(run.GetProperty("readLatencyMs").GetProperty("p50").GetDouble() > 0);
+        Assert.True(run.GetProperty("writeLatencyMs").GetProperty("p50").GetDouble() > 0);
+    }
+
+    [Fact]
+    public async Task Bench_OwnPid_CountsItsTime()
+    {
+        using var server = new ScriptedServer(_ => Reply.Empty(200)) { Cluster = Led };
+
+        Shell.Ran ran = await Shell.RunAsync(server, "bench", "put", "--target", "null", "--clients", "1", "--duration", "1s", "--warmup", "200ms",
+            "--pids", $"{Environment.ProcessId}");
+
+        Assert.Equal(0, ran.Code);
+        Assert.Contains("servers µs/op", ran.Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("?", ran.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Bench_NarrowTerminal_FitsIn80Columns()
+    {
+        using var server = new ScriptedServer(_ => Reply.Empty(200)) { Cluster = Led };
+
+        Shell.Ran ran = await Shell.RunAsync(["bench", "put", "--target", "null", "--clients", "1", "--duration", "1s", "--warmup", "200ms",
+            "--endpoints", server.Endpoint.ToString(), "--pids", $"{Environment.ProcessId}"], [], isTerminal: true, _ => null);
+
+        Assert.Contains("servers µs/op", ran.Text, StringComparison.Ordinal);
+        Assert.All(ran.Text.Split('\n'), line => Assert.InRange(line.Length, 0, 80));
+    }
+
+    [Fact]
+    public async Task Bench_NoNodeAnswers_ExitsWith4()
+    {
+        Shell.Ran ran = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "bench", "put");
+
+        Assert.Equal((4, ""), (ran.Code, ran.Text));
+        Assert.Contains("no endpoint accepts a connection", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Bench_PreloadKeepsFailing_ExitsWith4()
+    {
+        using var server = new ScriptedServer(_ => Reply.Empty(500)) { Cluster = Led };
+
+        Shell.Ran ran = await Shell.RunAsync(server, "bench", "get", "--keys", "3", "--clients", "1");
+
+        Assert.Equal(4, ran.Code);
+        Assert.Contains("could not be written", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("sprint")]
+    [InlineData("put --clients 0")]
+    [InlineData("put --clients 1,x")]
+    [InlineData("put --duration 10")]
+    [InlineData("put --value-size -1")]
+    [InlineData("put --value-size 16777217")]
+    [InlineData("get --keys 0")]
+    [InlineData("mixed --reads 101")]
+    [InlineData("put --target consul")]
+    [InlineData("put --pids 0")]
+    [InlineData("put --threads 0")]
+    public async Task Bench_InvalidOption_ExitsWith2(string line)
+    {
+        Shell.Ran ran = await Shell.RunAsync(["bench", .. line.Split(' ')], [], isTerminal: false, _ => null);
+
+        Assert.Equal((2, ""), (ran.Code, ran.Text));
+    }
+
+    private static async Task<JsonElement> RunAsync(int code, ScriptedServer server, params string[] args)
+    {
+        string[] limits = args.Contains("--duration") ? [] : ["--duration", "1s"];
+        Shell.Ran ran = await Shell.RunAsync(server, ["bench", .. args, .. limits, "--warmup", "200ms", "-o", "json"]);
+        Assert.True(code == ran.Code, $"exit code {ran.Code}: {ran.Error}");
+        return JsonDocument.Parse(ran.Text).RootElement;
+    }
+}

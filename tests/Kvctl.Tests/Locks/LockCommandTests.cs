@@ -1,0 +1,65 @@
+using System.Diagnostics;
+using RaftStore.Kvctl.Locks;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Locks;
+
+/// <summary><c>kvctl lock</c>.</summary>
+public sealed class LockCommandTests
+{
+    [Theory]
+    [InlineData("exit 7", 7)]
+    [InlineData("test \"$RAFTSTORE_FENCE\" = my%20job=9", 0)]
+    public async Task Lock_WithCommand_ReturnsItsExitCodeAndGivesTheLockBack(string script, int code)
+    {
+        using var server = new ScriptedServer(request => Reply.Json(200, request.Target.StartsWith("/v1/locks", StringComparison.Ordinal)
+            ? """{"name":"my job","token":9,"lease":"5"}""" : """{"id":"5","ttl":"10s","revision":10,"deleted":0}"""));
+
+        Shell.Ran ran = await RunAsync(server, "lock", "my job", "--", "sh", "-c", script);
+
+        Assert.Equal(code, ran.Code);
+        Assert.Equal(
+            ["POST /v1/locks/my%20job", "POST /v1/locks/my%20job", "DELETE /v1/leases/5"], server.Requests.Select(one => $"{one.Method} {one.Target}"));
+    }
+
+    [Fact]
+    public async Task Lock_HeldByAnother_ExitsWith1()
+    {
+        using var server = new ScriptedServer(_ => Reply.Problem(409, "lock-held", outcome: "not-applied"));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
+
+        Assert.Equal(1, ran.Code);
+        Assert.Contains("somebody else", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Lock_CommandMissing_ExitsWith127AndGivesTheLockBack()
+    {
+        using var server = new ScriptedServer(
+            _ => Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}"""));
+
+        Shell.Ran ran = await RunAsync(server, "lock", "job", "--", "/no/such/program");
+
+        Assert.Equal(127, ran.Code);
+        Assert.Contains("/no/such/program", ran.Error, StringComparison.Ordinal);
+        Assert.Equal("DELETE", server.Requests[^1].Method);
+    }
+
+    // Defect: only the shell ended, and the job that it had started ran on beside the next holder's.
+    [Fact]
+    public async Task Lock_Lost_EndsTheCommandsChildrenToo()
+    {
+        ProcessStartInfo script = new("sh", ["-c", "sh -c 'echo begun; exec cat'; echo done"]) { RedirectStandardInput = true, RedirectStandardOutput = true };
+        using Process shell = Process.Start(script)!;
+        Assert.Equal("begun", await shell.StandardOutput.ReadLineAsync());
+
+        Assert.Null(await ChildProcess.WaitAsync(shell, CancellationToken.None, lost: new CancellationToken(canceled: true)));
+
+        // The output ends when the last process that has it is gone.
+        Assert.Empty(await shell.StandardOutput.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)));
+    }
+
+    private static Task<Shell.Ran> RunAsync(ScriptedServer server, params string[] args) =>
+        Shell.RunAsync(["--endpoints", server.Endpoint.ToString(), .. args], [], isTerminal: false, _ => null);
+}
