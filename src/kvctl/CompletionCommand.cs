@@ -33,7 +33,7 @@ internal static class CompletionCommand
         complete -c kvctl -a '(kvctl "[suggest]" (commandline -cp) 2>/dev/null)'
         """;
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var shell = new Argument<string>("SHELL") { Description = "bash, zsh or fish." };
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
@@ -42,7 +42,7 @@ internal static class CompletionCommand
             "Prints a script that makes Tab complete the commands and options of kvctl. For bash, add this line to ~/.bashrc:\n\n"
             + "  source <(kvctl completion bash)")
         { shell };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        command.SetAction(isWrite: false, (session, _) =>
         {
             string script = session.Parsed.GetValue(shell) switch { "bash" => Bash, "zsh" => Zsh, _ => Fish };
             session.Io.Output.Write(System.Text.Encoding.UTF8.GetBytes(script + "\n"));

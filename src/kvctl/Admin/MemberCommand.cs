@@ -10,24 +10,24 @@ namespace RaftStore.Kvctl.Admin;
 /// <summary><c>member</c>: lists, adds, promotes, updates, removes, replaces and repairs members.</summary>
 internal static class MemberCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io) =>
+    public static Command Create() =>
         new("member", "Lists and changes the members of the cluster.")
         {
-            CreateList(options, io),
-            CreateAdd(options, io),
-            CreatePromote(options, io),
-            CreateUpdate(options, io),
-            CreateRemove(options, io),
-            CreateReplace(options, io),
-            MemberRepairCommand.Create(options, io),
+            CreateList(),
+            CreateAdd(),
+            CreatePromote(),
+            CreateUpdate(),
+            CreateRemove(),
+            CreateReplace(),
+            MemberRepairCommand.Create(),
         };
 
     /// <summary><c>transfer NODE</c>.</summary>
-    public static Command CreateTransfer(GlobalOptions options, CommandIo io)
+    public static Command CreateTransfer()
     {
         var to = new Argument<string?>("NODE") { Description = "The next leader. Default: the voter that is best prepared.", Arity = ArgumentArity.ZeroOrOne };
         var command = new Command("transfer", "Hands leadership to another voter.") { to };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string leader = await session.Client.Members.TransferAsync(session.Parsed.GetValue(to), cancellationToken);
             Say(session, "leader", leader, $"{leader} is the leader");
@@ -36,10 +36,10 @@ internal static class MemberCommand
         return command;
     }
 
-    private static Command CreateList(GlobalOptions options, CommandIo io)
+    private static Command CreateList()
     {
         var command = new Command("list", "Lists the members, their addresses and how far each lags behind.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             Print(session, await AskAsync(session, cancellationToken));
             return ExitCode.Ok;
@@ -47,7 +47,7 @@ internal static class MemberCommand
         return command;
     }
 
-    private static Command CreateAdd(GlobalOptions options, CommandIo io)
+    private static Command CreateAdd()
     {
         var name = new Argument<string>("NAME") { Description = "The new member's name." };
         Option<string> peer = Peer();
@@ -59,7 +59,7 @@ internal static class MemberCommand
         {
             name, peer, client, learner, force,
         };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string added = session.Parsed.GetValue(name)!;
             string id = await session.Client.Members.AddAsync(added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(client),
@@ -70,11 +70,11 @@ internal static class MemberCommand
         return command;
     }
 
-    private static Command CreatePromote(GlobalOptions options, CommandIo io)
+    private static Command CreatePromote()
     {
         Argument<string> member = Member();
         var command = new Command("promote", "Gives a learner a vote, once it has caught up.") { member };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string id = await session.Client.Members.PromoteAsync(session.Parsed.GetValue(member)!, cancellationToken);
             Say(session, "id", id, $"{session.Parsed.GetValue(member)} has a vote");
@@ -83,7 +83,7 @@ internal static class MemberCommand
         return command;
     }
 
-    private static Command CreateUpdate(GlobalOptions options, CommandIo io)
+    private static Command CreateUpdate()
     {
         Argument<string> member = Member();
         var peer = new Option<string?>("--peer") { Description = "The address that other members dial.", HelpName = "HOST:PORT" };
@@ -92,7 +92,7 @@ internal static class MemberCommand
         var command = new Command("update",
             "Changes a member's addresses. Only needed while it is down: a node that restarts with new addresses updates them itself.") { member,
             peer, client, force };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             if (session.Parsed.GetValue(peer) is null && session.Parsed.GetValue(client) is null)
             {
@@ -107,12 +107,12 @@ internal static class MemberCommand
         return command;
     }
 
-    private static Command CreateRemove(GlobalOptions options, CommandIo io)
+    private static Command CreateRemove()
     {
         Argument<string> member = Member();
         Option<bool> force = Force("Remove it even if the rest may be left without a quorum.");
         var command = new Command("remove", "Removes a member. Its process then exits by itself.") { member, force };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string id = await session.Client.Members.RemoveAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
             Say(session, "id", id, $"{session.Parsed.GetValue(member)} was removed");
@@ -121,7 +121,7 @@ internal static class MemberCommand
         return command;
     }
 
-    private static Command CreateReplace(GlobalOptions options, CommandIo io)
+    private static Command CreateReplace()
     {
         Argument<string> member = Member();
         var name = new Option<string?>("--name") { Description = "The new member's name. Default: the old one's.", HelpName = "NAME" };
@@ -129,7 +129,7 @@ internal static class MemberCommand
         Option<bool> force = Force("Replace it even if it is alive, or if a third node answers at --peer.");
         var command = new Command("replace",
             "Replaces a dead member with a new one, in one step. Then start the new one with raftstore --join.") { member, name, peer, force };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string old = session.Parsed.GetValue(member)!;
             string added = session.Parsed.GetValue(name) ?? old;

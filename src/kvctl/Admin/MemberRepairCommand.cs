@@ -14,7 +14,7 @@ internal static class MemberRepairCommand
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var member = new Argument<string>("MEMBER") { Description = "The quarantined member's name or id." };
         var trust = new Option<bool>("--trust-state")
@@ -27,7 +27,7 @@ internal static class MemberRepairCommand
         {
             member, trust,
         };
-        CommandRunner.SetAction(command, isWrite: true, options, io, (session, cancellationToken)
+        command.SetAction(isWrite: true, (session, cancellationToken)
             => RunAsync(session, session.Parsed.GetValue(member)!, session.Parsed.GetValue(trust), cancellationToken));
         return command;
     }

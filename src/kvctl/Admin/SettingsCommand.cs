@@ -12,10 +12,10 @@ internal static class SettingsCommand
 {
     private static readonly (string Suffix, int Shift)[] SizeUnits = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40)];
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var command = new Command("settings", "Shows the cluster's settings, which are the same on every node. docs/http-api.md says what each means.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             Print(session, await session.Client.SettingsAsync(session.Consistency, cancellationToken));
             return ExitCode.Ok;
@@ -27,7 +27,7 @@ internal static class SettingsCommand
             Arity = ArgumentArity.OneOrMore,
         };
         var set = new Command("set", "Changes one or more settings atomically, then shows them all.") { changes };
-        CommandRunner.SetAction(set, isWrite: true, options, io, async (session, cancellationToken) =>
+        set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             Print(session, await session.Client.ChangeSettingsAsync(Parse(session.Parsed.GetValue(changes) ?? []), cancellationToken));
             return ExitCode.Ok;

@@ -16,11 +16,11 @@ internal static class StatusCommand
     /// <summary>The columns that a narrow terminal does without, the first one first.</summary>
     private static readonly string[] Expendable = ["state hash", "applied", "leader", "term", "commit", "revision", "keys", "address", "lag"];
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var command = new Command("status", "Shows every member: who leads, who lags, who does not answer, and where the memory is. A narrow terminal gets "
             + "fewer columns; -o json has everything. Exits with 4 if there is no leader.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, RunAsync);
+        command.SetAction(isWrite: false, RunAsync);
         return command;
     }
 

@@ -23,7 +23,7 @@ internal static class TopCommand
 
     private static readonly string[] Units = ["B", "KiB", "MiB", "GiB", "TiB"];
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var interval = new Option<string>("--interval")
         {
@@ -37,7 +37,7 @@ internal static class TopCommand
         {
             interval, count,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             if (session.IsJson)
             {

@@ -8,24 +8,24 @@ namespace RaftStore.Kvctl.Auth;
 /// <summary><c>auth enable</c>, <c>disable</c> and <c>status</c>, and <c>login</c>.</summary>
 internal static class AuthCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io) =>
+    public static Command Create() =>
         new("auth", "Whether the cluster checks who may do what.")
         {
-            CreateStatus(options, io),
-            CreateSwitch("enable", "Turns the checks on. First create a user with the role root: kvctl user add NAME --role root.", isOn: true, options, io),
-            CreateSwitch("disable", "Turns the checks off: then everybody may do everything.", isOn: false, options, io),
+            CreateStatus(),
+            CreateSwitch("enable", "Turns the checks on. First create a user with the role root: kvctl user add NAME --role root.", isOn: true),
+            CreateSwitch("disable", "Turns the checks off: then everybody may do everything.", isOn: false),
         };
 
     /// <summary>Makes <c>login</c>.</summary>
-    public static Command CreateLogin(GlobalOptions options, CommandIo io)
+    public static Command CreateLogin()
     {
         var name = new Argument<string>("NAME") { Description = "Your user name." };
         var command = new Command("login", "Exchanges your password for a token, which later commands use for 12 hours.") { name };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;
-            TokenInfo token = await session.Client.Auth.LogInAsync(user, Credentials.Password(io, $"Password of {user}: "), cancellationToken);
-            var file = ContextFile.Read(io);
+            TokenInfo token = await session.Client.Auth.LogInAsync(user, Credentials.Password(session.Io, $"Password of {user}: "), cancellationToken);
+            var file = ContextFile.Read(session.Io);
             file.SetToken(session.Endpoints, token.Token!);
             file.Save();
             session.Print(session.IsJson
@@ -41,12 +41,12 @@ internal static class AuthCommand
     }
 
     /// <summary>Makes <c>logout</c>.</summary>
-    public static Command CreateLogout(GlobalOptions options, CommandIo io)
+    public static Command CreateLogout()
     {
         var command = new Command("logout", "Forgets the token of kvctl login. To end all of a user's logins, change their password.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        command.SetAction(isWrite: false, (session, _) =>
         {
-            var file = ContextFile.Read(io);
+            var file = ContextFile.Read(session.Io);
             bool wasLoggedIn = file.RemoveTokens(session.Endpoints);
             if (wasLoggedIn)
             {
@@ -59,10 +59,10 @@ internal static class AuthCommand
         return command;
     }
 
-    private static Command CreateStatus(GlobalOptions options, CommandIo io)
+    private static Command CreateStatus()
     {
         var command = new Command("status", "Says whether the checks are on.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             Tell(session, await session.Client.Auth.IsEnabledAsync(cancellationToken));
             return ExitCode.Ok;
@@ -70,10 +70,10 @@ internal static class AuthCommand
         return command;
     }
 
-    private static Command CreateSwitch(string name, string description, bool isOn, GlobalOptions options, CommandIo io)
+    private static Command CreateSwitch(string name, string description, bool isOn)
     {
         var command = new Command(name, description);
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             await session.Client.Auth.SwitchAsync(isOn, cancellationToken);
             Tell(session, isOn);

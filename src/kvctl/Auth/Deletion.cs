@@ -11,11 +11,11 @@ internal static class Deletion
     /// <summary>Makes the command.</summary>
     /// <param name="what">What it deletes.</param>
     /// <param name="delete">Deletes one with that name; returns false if there is none.</param>
-    public static Command Create(string what, Func<AuthClient, string, CancellationToken, Task<bool>> delete, GlobalOptions options, CommandIo io)
+    public static Command Create(string what, Func<AuthClient, string, CancellationToken, Task<bool>> delete)
     {
         var name = new Argument<string>("NAME") { Description = $"The {what}'s name." };
         var command = new Command("delete", $"Deletes a {what}.") { name };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string wanted = session.Parsed.GetValue(name)!;
             if (!await delete(session.Client.Auth, wanted, cancellationToken))

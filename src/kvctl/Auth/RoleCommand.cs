@@ -10,17 +10,17 @@ internal static class RoleCommand
 {
     private const string Keys = "A key, or a prefix with * after it: 'app/*'. May be given several times.";
 
-    public static Command Create(GlobalOptions options, CommandIo io) => new("role", "Roles: what users and tokens may do.")
+    public static Command Create() => new("role", "Roles: what users and tokens may do.")
     {
-        CreateList(options, io),
-        CreateSet(options, io),
-        Deletion.Create("role", (client, name, cancellationToken) => client.DeleteRoleAsync(name, cancellationToken), options, io),
+        CreateList(),
+        CreateSet(),
+        Deletion.Create("role", (client, name, cancellationToken) => client.DeleteRoleAsync(name, cancellationToken)),
     };
 
-    private static Command CreateList(GlobalOptions options, CommandIo io)
+    private static Command CreateList()
     {
         var command = new Command("list", "Lists the roles and their rights.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             IReadOnlyList<RoleInfo> roles = await session.Client.Auth.ListRolesAsync(cancellationToken);
             if (session.IsJson)
@@ -29,7 +29,7 @@ internal static class RoleCommand
             }
             else
             {
-                Tables.Print(io, ["name", "keys", "cluster"], roles.Select(role => new[]
+                Tables.Print(session.Io, ["name", "keys", "cluster"], roles.Select(role => new[]
                 {
                     role.Name,
                     string.Join(", ", role.Permissions.Select(permission => $"{permission.Access} {KeysOf(permission)}")),
@@ -42,7 +42,7 @@ internal static class RoleCommand
         return command;
     }
 
-    private static Command CreateSet(GlobalOptions options, CommandIo io)
+    private static Command CreateSet()
     {
         var name = new Argument<string>("NAME") { Description = "The role's name." };
         Option<string[]> read = Right("--read", $"Allows reading. {Keys}", "KEYS");
@@ -51,7 +51,7 @@ internal static class RoleCommand
         Option<string[]> admin = Right(
             "--admin", "Allows work on the cluster: members, settings, auth, snapshot, metrics or faults. May be given several times.", "RIGHT");
         var command = new Command("set", "Creates a role, or replaces all rights of one.") { name, read, write, both, admin };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             RolePermission[] permissions =
             [

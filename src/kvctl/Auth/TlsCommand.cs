@@ -23,7 +23,7 @@ internal static class TlsCommand
     /// <summary>Clocks differ a little.</summary>
     private static readonly TimeSpan ClockError = TimeSpan.FromHours(1);
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var hosts = new Option<string>("--hosts")
         {
@@ -35,8 +35,7 @@ internal static class TlsCommand
             "init", "A node's --name.",
             "Makes an authority (ca.crt, ca.key) and two certificates for each node: NAME.crt for its clients, and NAME-peer.crt for the other nodes. Files "
             + "that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a safe place: "
-            + "it can make certificates that the whole cluster trusts.",
-            options, io, (session, authority, directory, name, days) =>
+            + "it can make certificates that the whole cluster trusts.", (session, authority, directory, name, days) =>
             {
                 Issue(session, authority, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerUse);
                 Issue(session, authority, Path.Combine(directory, name + "-peer"), name, [name], days, ServerUse, ClientUse);
@@ -48,19 +47,18 @@ internal static class TlsCommand
             CreateIssuing(
                 "client", "The user's name.",
                 "Makes certificates for users and programs, NAME.crt, with the authority of kvctl tls init. No node can use them.",
-                options, io,
                 (session, authority, directory, name, days) => Issue(session, authority, Path.Combine(directory, name), name, [], days, ClientUse)),
         };
     }
 
-    private static Command CreateIssuing(string verb, string whose, string description, GlobalOptions options, CommandIo io,
+    private static Command CreateIssuing(string verb, string whose, string description,
         Action<Session, X509Certificate2, string, string, int> issue)
     {
         var directory = new Argument<string>("DIRECTORY") { Description = "Where the files are; created if missing." };
         var names = new Argument<string[]>("NAME") { Description = whose, Arity = ArgumentArity.OneOrMore };
         var days = new Option<int>("--days") { Description = "How long the certificates are valid.", DefaultValueFactory = _ => 365, HelpName = "DAYS" };
         var command = new Command(verb, description) { directory, names, days };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        command.SetAction(isWrite: false, (session, _) =>
         {
             int valid = session.Parsed.GetValue(days);
             if (valid is < 1 or > MaxDays)

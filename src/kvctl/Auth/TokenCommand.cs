@@ -8,17 +8,17 @@ namespace RaftStore.Kvctl.Auth;
 /// <summary><c>token list</c>, <c>create</c> and <c>delete</c>.</summary>
 internal static class TokenCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io) => new("token", "Tokens for programs, which cannot type a password.")
+    public static Command Create() => new("token", "Tokens for programs, which cannot type a password.")
     {
-        CreateList(options, io),
-        CreateCreate(options, io),
-        Deletion.Create("token", (client, name, cancellationToken) => client.DeleteTokenAsync(name, cancellationToken), options, io),
+        CreateList(),
+        CreateCreate(),
+        Deletion.Create("token", (client, name, cancellationToken) => client.DeleteTokenAsync(name, cancellationToken)),
     };
 
-    private static Command CreateList(GlobalOptions options, CommandIo io)
+    private static Command CreateList()
     {
         var command = new Command("list", "Lists the tokens, but not their text.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             IReadOnlyList<TokenInfo> tokens = await session.Client.Auth.ListTokensAsync(cancellationToken);
             if (session.IsJson)
@@ -27,7 +27,7 @@ internal static class TokenCommand
             }
             else
             {
-                Tables.Print(io, ["name", "roles", "expires"],
+                Tables.Print(session.Io, ["name", "roles", "expires"],
                     tokens.Select(token => new[] { token.Name, string.Join(", ", token.Roles), token.Expires is { } end ? $"{end:u}" : "never" }));
             }
 
@@ -36,13 +36,13 @@ internal static class TokenCommand
         return command;
     }
 
-    private static Command CreateCreate(GlobalOptions options, CommandIo io)
+    private static Command CreateCreate()
     {
         var name = new Argument<string>("NAME") { Description = "What the token is for." };
         var roles = new Option<string[]>("--role") { Description = "A role; may be given several times.", HelpName = "ROLE" };
         var ttl = new Option<string?>("--ttl") { Description = "How long it lasts, such as 720h. Default: for ever.", HelpName = "DURATION" };
         var command = new Command("create", "Makes a token and prints it. Nobody can look it up later.") { name, roles, ttl };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             TimeSpan? life = session.Parsed.GetValue(ttl) is { } text ? Durations.Parse("--ttl", text, Durations.MaxTtlHours) : null;
             TokenInfo made = await session.Client.Auth.MakeTokenAsync(

@@ -10,21 +10,21 @@ internal static class UserCommand
 {
     private const string NewPasswordVariable = "KVCTL_NEW_PASSWORD";
 
-    public static Command Create(GlobalOptions options, CommandIo io) => new("user", "Users, who log in with a password or a client certificate.")
+    public static Command Create() => new("user", "Users, who log in with a password or a client certificate.")
     {
-        CreateList(options, io),
-        CreateAdd(options, io),
-        CreatePassword(options, io),
-        CreateRoles(options, io),
-        Deletion.Create("user", (client, name, cancellationToken) => client.DeleteUserAsync(name, cancellationToken), options, io),
+        CreateList(),
+        CreateAdd(),
+        CreatePassword(),
+        CreateRoles(),
+        Deletion.Create("user", (client, name, cancellationToken) => client.DeleteUserAsync(name, cancellationToken)),
     };
 
     private static Argument<string> Name() => new("NAME") { Description = "The user's name." };
 
-    private static Command CreateList(GlobalOptions options, CommandIo io)
+    private static Command CreateList()
     {
         var command = new Command("list", "Lists the users and their roles.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             IReadOnlyList<UserInfo> users = await session.Client.Auth.ListUsersAsync(cancellationToken);
             if (session.IsJson)
@@ -38,7 +38,7 @@ internal static class UserCommand
             }
             else
             {
-                Tables.Print(io, ["name", "roles", "password"],
+                Tables.Print(session.Io, ["name", "roles", "password"],
                     users.Select(user => new[] { user.Name, string.Join(", ", user.Roles), user.HasPassword ? "yes" : "no" }));
             }
 
@@ -47,43 +47,43 @@ internal static class UserCommand
         return command;
     }
 
-    private static Command CreateAdd(GlobalOptions options, CommandIo io)
+    private static Command CreateAdd()
     {
         Argument<string> name = Name();
         var roles = new Option<string[]>("--role") { Description = "A role; may be given several times. root may do everything.", HelpName = "ROLE" };
         var noPassword = new Option<bool>("--no-password") { Description = "The user only gets in with a client certificate that has this common name." };
         var command = new Command("add", $"Creates a user. The password comes from {NewPasswordVariable}, or is asked for.") { name, roles, noPassword };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;
-            string? password = session.Parsed.GetValue(noPassword) ? null : Credentials.Password(io, $"New password of {user}: ", NewPasswordVariable);
+            string? password = session.Parsed.GetValue(noPassword) ? null : Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
             await session.Client.Auth.PutUserAsync(user, password, session.Parsed.GetValue(roles) ?? [], WriteCondition.IfAbsent, cancellationToken);
             return Tell(session, user);
         });
         return command;
     }
 
-    private static Command CreatePassword(GlobalOptions options, CommandIo io)
+    private static Command CreatePassword()
     {
         Argument<string> name = Name();
         var command = new Command(
             "password", $"Changes a user's password, which ends their logins. It comes from {NewPasswordVariable}, or is asked for.") { name };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;
-            string password = Credentials.Password(io, $"New password of {user}: ", NewPasswordVariable);
+            string password = Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
             await session.Client.Auth.PutUserAsync(user, password, roles: null, WriteCondition.IfExists, cancellationToken);
             return Tell(session, user);
         });
         return command;
     }
 
-    private static Command CreateRoles(GlobalOptions options, CommandIo io)
+    private static Command CreateRoles()
     {
         Argument<string> name = Name();
         var roles = new Argument<string[]>("ROLE") { Description = "All roles that the user has from now on.", Arity = ArgumentArity.ZeroOrMore };
         var command = new Command("roles", "Changes a user's roles.") { name, roles };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;
             await session.Client.Auth.PutUserAsync(user, password: null, session.Parsed.GetValue(roles) ?? [], WriteCondition.IfExists, cancellationToken);

@@ -19,7 +19,7 @@ internal static class BenchCommand
     private static readonly (string Name, BenchTarget Value)[] Targets =
         [("raftstore", BenchTarget.RaftStore), ("etcd", BenchTarget.Etcd), ("null", BenchTarget.Null)];
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var workload = new Argument<string>("WORKLOAD")
         {
@@ -45,7 +45,7 @@ internal static class BenchCommand
         {
             workload, clients, duration, warmup, valueSize, keys, reads, skipPreload, target, pids, seed, threads,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             ParseResult parsed = session.Parsed;
             BenchWorkload benchWorkload = ParseName("WORKLOAD", parsed.GetValue(workload)!, Workloads);

@@ -12,22 +12,22 @@ internal static class ChaosCommand
 {
     private const string NodeHelp = "A node: its name, the number of a node of scripts/cluster.sh, or its id.";
 
-    public static Command Create(GlobalOptions options, CommandIo io) =>
+    public static Command Create() =>
         new("chaos",
             "Injects faults into nodes that run with --enable-fault-injection, as scripts/cluster.sh starts them. A fault lasts until chaos heal or "
             + "a restart of the node.")
         {
-            CreatePartition(options, io),
-            CreateIsolate(options, io),
-            CreateOneway(options, io),
-            CreateDelay(options, io),
-            CreateStall(options, io),
-            CreateSkew(options, io),
-            CreateHeal(options, io),
-            ChaosStatusCommand.Create(options, io),
+            CreatePartition(),
+            CreateIsolate(),
+            CreateOneway(),
+            CreateDelay(),
+            CreateStall(),
+            CreateSkew(),
+            CreateHeal(),
+            ChaosStatusCommand.Create(),
         };
 
-    private static Command CreatePartition(GlobalOptions options, CommandIo io)
+    private static Command CreatePartition()
     {
         var groups = new Argument<string[]>("GROUP")
         {
@@ -35,7 +35,7 @@ internal static class ChaosCommand
             Arity = new ArgumentArity(2, 16)
         };
         var command = new Command("partition", "Cuts groups of nodes from each other: kvctl chaos partition 1,2 3") { groups };
-        SetAction(command, options, io, (session, nodes, plan) =>
+        SetAction(command, (session, nodes, plan) =>
         {
             string[] words = session.Parsed.GetValue(groups)!;
             nodes.FindAll(words);
@@ -51,11 +51,11 @@ internal static class ChaosCommand
         return command;
     }
 
-    private static Command CreateIsolate(GlobalOptions options, CommandIo io)
+    private static Command CreateIsolate()
     {
         var node = new Argument<string>("NODE") { Description = NodeHelp };
         var command = new Command("isolate", "Cuts a node from all others.") { node };
-        SetAction(command, options, io, (session, nodes, plan) =>
+        SetAction(command, (session, nodes, plan) =>
         {
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
             RequireOthers(nodes, "there is nothing to cut it from");
@@ -65,12 +65,12 @@ internal static class ChaosCommand
         return command;
     }
 
-    private static Command CreateOneway(GlobalOptions options, CommandIo io)
+    private static Command CreateOneway()
     {
         var from = new Argument<string>("FROM") { Description = NodeHelp };
         var to = new Argument<string>("TO") { Description = NodeHelp };
         var command = new Command("oneway", "Drops messages from one node to another, but not in the other direction.") { from, to };
-        SetAction(command, options, io, (session, nodes, plan) =>
+        SetAction(command, (session, nodes, plan) =>
         {
             ChaosNode[] pair = [.. nodes.FindAll([session.Parsed.GetValue(from)!, session.Parsed.GetValue(to)!])];
             if (pair.Length != 2)
@@ -84,13 +84,13 @@ internal static class ChaosCommand
         return command;
     }
 
-    private static Command CreateDelay(GlobalOptions options, CommandIo io)
+    private static Command CreateDelay()
     {
         var delay = new Argument<string>("DURATION") { Description = "How long to delay each message, such as 200ms; at most 60s." };
         Argument<string[]> senders = Nodes("The nodes whose messages are late. Default: all.");
         var command = new Command("delay", "Delays the messages that nodes send.") { delay, senders };
         int DelayMs(Session session) => Milliseconds(session.Parsed.GetValue(delay)!, ChaosPlan.MaxDelay, "60s");
-        SetAction(command, options, io, session => DelayMs(session), (session, nodes, plan) =>
+        SetAction(command, session => DelayMs(session), (session, nodes, plan) =>
         {
             int delayMs = DelayMs(session);
             RequireOthers(nodes, "it sends messages to nobody");
@@ -105,7 +105,7 @@ internal static class ChaosCommand
         return command;
     }
 
-    private static Command CreateStall(GlobalOptions options, CommandIo io)
+    private static Command CreateStall()
     {
         var node = new Argument<string>("NODE") { Description = NodeHelp };
         var stall = new Argument<string>("DURATION")
@@ -115,7 +115,7 @@ internal static class ChaosCommand
         };
         var command = new Command("stall", "Makes a node's disk hang: each write to its log waits.") { node, stall };
         int StallMs(Session session) => Milliseconds(session.Parsed.GetValue(stall)!, ChaosPlan.MaxLogStall, "10m");
-        SetAction(command, options, io, session => StallMs(session), (session, nodes, plan) =>
+        SetAction(command, session => StallMs(session), (session, nodes, plan) =>
         {
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
             int stallMs = StallMs(session);
@@ -125,13 +125,13 @@ internal static class ChaosCommand
         return command;
     }
 
-    private static Command CreateSkew(GlobalOptions options, CommandIo io)
+    private static Command CreateSkew()
     {
         var node = new Argument<string>("NODE") { Description = NodeHelp };
         var factor = new Argument<string>("FACTOR") { Description = "The speed of its clock, from 0.1 to 10. 1 is normal." };
         var command = new Command("skew", "Makes a node's clock fast or slow.") { node, factor };
         double Times(Session session) => Factor(session.Parsed.GetValue(factor)!);
-        SetAction(command, options, io, session => Times(session), (session, nodes, plan) =>
+        SetAction(command, session => Times(session), (session, nodes, plan) =>
         {
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
             double times = Times(session);
@@ -141,11 +141,11 @@ internal static class ChaosCommand
         return command;
     }
 
-    private static Command CreateHeal(GlobalOptions options, CommandIo io)
+    private static Command CreateHeal()
     {
         Argument<string[]> nodes = Nodes("The nodes to heal. Default: all.");
         var command = new Command("heal", "Ends every fault.") { nodes };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             ChaosNodes all = await ChaosNodes.FindAsync(session, cancellationToken);
             IReadOnlyList<ChaosNode> chosen = Chosen(all, session.Parsed.GetValue(nodes));
@@ -186,20 +186,16 @@ internal static class ChaosCommand
 
     /// <summary>Gives a command an action that sets faults.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="options">The global options.</param>
-    /// <param name="io">Where it reads and writes.</param>
     /// <param name="draw">Puts the faults into the plan; returns what to say once they are set.</param>
-    private static void SetAction(Command command, GlobalOptions options, CommandIo io, Func<Session, ChaosNodes, ChaosPlan, string> draw) =>
-        SetAction(command, options, io, _ => { }, draw);
+    private static void SetAction(Command command, Func<Session, ChaosNodes, ChaosPlan, string> draw) =>
+        SetAction(command, _ => { }, draw);
 
     /// <param name="command">The command.</param>
-    /// <param name="options">The global options.</param>
-    /// <param name="io">Where it reads and writes.</param>
     /// <param name="require">Checks the arguments before any node is asked; throws if they are wrong.</param>
     /// <param name="draw">As above.</param>
-    private static void SetAction(Command command, GlobalOptions options, CommandIo io, Action<Session> require, Func<Session, ChaosNodes, ChaosPlan,
+    private static void SetAction(Command command, Action<Session> require, Func<Session, ChaosNodes, ChaosPlan,
         string> draw) =>
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             require(session);
             ChaosNodes nodes = await ChaosNodes.FindAsync(session, cancellationToken);
@@ -222,7 +218,7 @@ internal static class ChaosCommand
         });
 
     private static void Say(Session session, string text) =>
-        session.Print((session.IsJson ? Output.Json.Write(json => json.WriteString("done", text)) : text) + "\n");
+        session.Print((session.IsJson ? Json.Write(json => json.WriteString("done", text)) : text) + "\n");
 
     private static Argument<string[]> Nodes(string meaning) => new("NODE") { Description = meaning, Arity = ArgumentArity.ZeroOrMore };
 

@@ -9,10 +9,10 @@ namespace RaftStore.Kvctl.Chaos;
 /// <summary><c>chaos status</c>: the injected faults of each node.</summary>
 internal static class ChaosStatusCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var command = new Command("status", "Shows the injected faults of each node.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             ChaosNodes nodes = await ChaosNodes.FindAsync(session, cancellationToken);
             (ChaosNode Node, NodeFaults? Faults, string Trouble)[] rows = await Task.WhenAll(

@@ -12,7 +12,7 @@ internal static class CheckCommand
 {
     private const string DefaultScript = "scripts/cluster.sh";
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var duration = Setting("--duration", "DURATION", "30s", "How long the clients run.");
         var chaos = new Option<string?>("--chaos")
@@ -41,7 +41,7 @@ internal static class CheckCommand
         {
             duration, chaos, script, seed, clients, keys, rate, maxOperations, patience, report, keep,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             ParseResult parsed = session.Parsed;
             var checkOptions = new CheckRunOptions

@@ -7,20 +7,20 @@ namespace RaftStore.Kvctl.Contexts;
 /// <summary><c>context add</c>, <c>use</c>, <c>list</c> and <c>remove</c>: clusters by name, so that nobody types their addresses.</summary>
 internal static class ContextCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io) =>
+    public static Command Create() =>
         new("context", "Saves clusters by name. Without --endpoints or KVCTL_ENDPOINTS, kvctl talks to the one in use.")
         {
-            CreateAdd(options, io),
-            CreateChange("use", "Makes a saved cluster the one that kvctl talks to.", options, io, Use),
-            CreateList(options, io),
-            CreateChange("remove", "Forgets a saved cluster. The cluster itself is not touched.", options, io, Remove),
+            CreateAdd(),
+            CreateChange("use", "Makes a saved cluster the one that kvctl talks to.", Use),
+            CreateList(),
+            CreateChange("remove", "Forgets a saved cluster. The cluster itself is not touched.", Remove),
         };
 
-    private static Command CreateAdd(GlobalOptions options, CommandIo io)
+    private static Command CreateAdd()
     {
         Argument<string> name = Name();
         var command = new Command("add", "Saves the cluster at --endpoints, with its id if it answers. The first one saved is in use at once.") { name };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             if (!session.EndpointsAreGiven || session.IsContext)
             {
@@ -34,9 +34,9 @@ internal static class ContextCommand
             }
 
             string added = session.Parsed.GetValue(name)!;
-            ContextFile file = ContextFile.Read(io);
+            ContextFile file = ContextFile.Read(session.Io);
             string endpoints = string.Join(',', session.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)));
-            string? authorities = options.Authorities(session.Parsed, io) is { } path ? Path.GetFullPath(path) : null;
+            string? authorities = session.CaFile is { } path ? Path.GetFullPath(path) : null;
             file.Set(added, new SavedContext(endpoints, view.ClusterId, authorities));
             file.Current ??= added;
             file.Save();
@@ -47,12 +47,12 @@ internal static class ContextCommand
         return command;
     }
 
-    private static Command CreateList(GlobalOptions options, CommandIo io)
+    private static Command CreateList()
     {
         var command = new Command("list", "Lists the saved clusters.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        command.SetAction(isWrite: false, (session, _) =>
         {
-            ContextFile file = ContextFile.Read(io);
+            ContextFile file = ContextFile.Read(session.Io);
             if (session.IsJson)
             {
                 session.Print(Json.Write(json =>
@@ -77,7 +77,7 @@ internal static class ContextCommand
             }
             else
             {
-                Tables.Print(io, ["name", "in use", "cluster", "endpoints"], file.Names.Select(name => new[]
+                Tables.Print(session.Io, ["name", "in use", "cluster", "endpoints"], file.Names.Select(name => new[]
                 {
                     name,
                     name == file.Current ? "yes" : "",
@@ -92,17 +92,17 @@ internal static class ContextCommand
     }
 
     /// <summary>A command that changes one saved cluster, and says what it did.</summary>
-    private static Command CreateChange(string verb, string description, GlobalOptions options, CommandIo io, Func<ContextFile, string, string> change)
+    private static Command CreateChange(string verb, string description, Func<ContextFile, string, string> change)
     {
         Argument<string> name = Name();
         var command = new Command(verb, description) { name };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        command.SetAction(isWrite: false, (session, _) =>
         {
-            ContextFile file = ContextFile.Read(io);
+            ContextFile file = ContextFile.Read(session.Io);
             string done = change(file, session.Parsed.GetValue(name)!);
             file.Save();
             session.Note(done);
-            if (file.Current is not null && io.Environment("KVCTL_ENDPOINTS") is { Length: > 0 })
+            if (file.Current is not null && session.Io.Environment("KVCTL_ENDPOINTS") is { Length: > 0 })
             {
                 session.Note("KVCTL_ENDPOINTS is set, and counts more: unset it, or name the cluster with --context");
             }

@@ -9,12 +9,12 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>compact REV</c>: drops the history before a revision.</summary>
 internal static class CompactCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var revision = new Argument<long>("REV") { Description = "The oldest revision that stays readable." };
         var command = new Command("compact", "Drops the history before a revision. The present values stay.") { revision };
         command.Aliases.Add("compaction");
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             long target = session.Parsed.GetValue(revision);
             if (target < 0)

@@ -11,7 +11,7 @@ internal static class DelCommand
 {
     private const int ProgressPeriodMs = 1000;
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var key = new Argument<string?>("KEY") { Description = "The key.", Arity = ArgumentArity.ZeroOrOne };
         var prefix = new Option<string?>(
@@ -24,7 +24,7 @@ internal static class DelCommand
         var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix };
         command.Aliases.Add("delete");
         command.Aliases.Add("rm");
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             DeleteResult result = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix)) switch
             {

@@ -11,7 +11,7 @@ internal static class GetCommand
 {
     private static readonly byte[] NewLine = [(byte)'\n'];
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
         var meta = new Option<bool>("--meta") { Description = "Print the key's revisions, version and size instead of its value." };
@@ -27,7 +27,7 @@ internal static class GetCommand
         };
         var command = new Command("get", "Prints the value of a key, byte for byte. On a terminal, control characters are escaped.") { key, meta, revision,
             minRevision, maxStaleness };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             ReadOptions read = Options(session, session.Parsed.GetValue(revision), session.Parsed.GetValue(minRevision) ?? 0,
                 session.Parsed.GetValue(maxStaleness));

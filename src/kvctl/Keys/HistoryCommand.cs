@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>history KEY</c>: the past values of one key, newest first.</summary>
 internal static class HistoryCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
         var limit = new Option<long?>("--limit") { Description = "Stop after this many lines.", HelpName = "N" };
@@ -21,7 +21,7 @@ internal static class HistoryCommand
         {
             key, limit,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             long limitValue = session.Parsed.GetValue(limit) ?? long.MaxValue;
             if (limitValue < 1)

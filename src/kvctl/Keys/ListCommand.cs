@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>list [PREFIX]</c>: keys and values in byte order, all of one revision.</summary>
 internal static class ListCommand
 {
-    public static Command Create(GlobalOptions globals, CommandIo io)
+    public static Command Create()
     {
         var prefix = new Argument<string?>("PREFIX") { Description = "List the keys that begin with this. Default: all.", Arity = ArgumentArity.ZeroOrOne };
         var prefixOption = new Option<string?>("--prefix") { Description = "The same as PREFIX.", HelpName = "P" };
@@ -29,7 +29,7 @@ internal static class ListCommand
             prefix, prefixOption, start, end, reverse, limit, keysOnly, count, revision,
         };
         command.Aliases.Add("ls");
-        CommandRunner.SetAction(command, isWrite: false, globals, io, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             ParseResult parsed = session.Parsed;
             long? limitValue = parsed.GetValue(limit);

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>put KEY VALUE</c>: writes a key.</summary>
 internal static class PutCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
         var value = new Argument<string?>("VALUE")
@@ -33,7 +33,7 @@ internal static class PutCommand
         var command = new Command("put", "Writes a key. Exit code 0 means that a majority has the value on disk.") { key, value, file, ifRevision,
             ifAbsent, prev, ttl, lease, once };
         command.Aliases.Add("set");
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             WriteCondition condition = Condition(session.Parsed.GetValue(ifRevision), session.Parsed.GetValue(ifAbsent));
             byte[] keyBytes = Session.KeyBytes("key", session.Parsed.GetValue(key)!);
@@ -41,7 +41,7 @@ internal static class PutCommand
             byte[] bytes = (text, session.Parsed.GetValue(file)) switch
             {
                 (null, { } path) => await InputFile.ReadAsync("the value", "--file", path, cancellationToken),
-                ("-", null) => await InputFile.ReadAsync("the value", io.Input, cancellationToken),
+                ("-", null) => await InputFile.ReadAsync("the value", session.Io.Input, cancellationToken),
                 ({ } given, null) => Session.Utf8Bytes("value", given),
                 (null, null) => throw new UsageException("VALUE is missing: - reads it from standard input, --file FILE from a file"),
                 _ => throw new UsageException("give either a VALUE or --file, not both"),

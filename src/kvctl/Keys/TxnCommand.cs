@@ -16,15 +16,15 @@ internal static class TxnCommand
          "failure":[{"get":{"key":"stock"}}]}
         """;
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var file = new Argument<string>("FILE") { Description = "A file with the transaction as JSON. - reads it from standard input." };
         var command = new Command("txn", "Compares keys, then carries out one of two lists of operations, all in one revision. Prints the answer as JSON. Exit "
             + "code 3 means that a comparison did not hold, so the second list was carried out.\n\nA transaction looks like this:\n\n" + Example) { file };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string path = session.Parsed.GetValue(file)!;
-            byte[] transaction = path == "-" ? await InputFile.ReadAsync("the transaction", io.Input, cancellationToken)
+            byte[] transaction = path == "-" ? await InputFile.ReadAsync("the transaction", session.Io.Input, cancellationToken)
                 : await InputFile.ReadAsync("the transaction", "FILE", path, cancellationToken);
             CheckJson(path, transaction);
             (bool succeeded, ReadOnlyMemory<byte> answer) = await session.Client.TransactAsync(transaction, cancellationToken);

@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>watch KEY</c> and <c>watch --prefix P</c>: prints changes as they happen.</summary>
 internal static class WatchCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var key = new Argument<string?>("KEY") { Description = "The key.", Arity = ArgumentArity.ZeroOrOne };
         var prefix = new Option<string?>("--prefix") { Description = "Watch all keys that begin with this instead; \"\" is every key.", HelpName = "P" };
@@ -22,7 +22,7 @@ internal static class WatchCommand
         {
             key, prefix, from,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             (string? name, string? common) = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix));
             WatchOptions wanted = new() { FromRevision = session.Parsed.GetValue(from) };

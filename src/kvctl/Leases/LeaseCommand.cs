@@ -9,14 +9,14 @@ namespace RaftStore.Kvctl.Leases;
 /// <summary><c>lease grant</c>, <c>keepalive</c>, <c>revoke</c>, <c>list</c> and <c>get</c>.</summary>
 internal static class LeaseCommand
 {
-    public static Command Create(GlobalOptions options, CommandIo io) =>
+    public static Command Create() =>
         new("lease", "Leases: keys that are deleted unless they are renewed. Write one with put --lease, or with put --ttl for a key alone.")
         {
-            CreateGrant(options, io),
-            CreateKeepAlive(options, io),
-            CreateRevoke(options, io),
-            CreateList(options, io),
-            CreateGet(options, io),
+            CreateGrant(),
+            CreateKeepAlive(),
+            CreateRevoke(),
+            CreateList(),
+            CreateGet(),
         };
 
     /// <summary>Reads the id of a lease.</summary>
@@ -25,12 +25,12 @@ internal static class LeaseCommand
 
     private static Argument<long> IdArgument() => new("ID") { Description = "The lease's id; see lease list." };
 
-    private static Command CreateGrant(GlobalOptions options, CommandIo io)
+    private static Command CreateGrant()
     {
         var ttl = new Argument<string>("TTL") { Description = "How long it lives after each renewal, such as 30s; at least 1s." };
         var id = new Option<long?>("--id") { Description = "Its id. Default: the cluster chooses one.", HelpName = "ID" };
         var command = new Command("grant", "Creates a lease, and prints its id.") { ttl, id };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             TimeSpan lifetime = Durations.Parse("TTL", session.Parsed.GetValue(ttl)!, Durations.MaxTtlHours);
             long? wanted = session.Parsed.GetValue(id) is { } given ? CheckId("--id", given) : null;
@@ -41,12 +41,12 @@ internal static class LeaseCommand
         return command;
     }
 
-    private static Command CreateKeepAlive(GlobalOptions options, CommandIo io)
+    private static Command CreateKeepAlive()
     {
         Argument<long> id = IdArgument();
         var once = new Option<bool>("--once") { Description = "Renew it once." };
         var command = new Command("keepalive", "Renews a lease until you press Ctrl-C, three times per time to live.") { id, once };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             while (true)
             {
@@ -72,11 +72,11 @@ internal static class LeaseCommand
         return command;
     }
 
-    private static Command CreateRevoke(GlobalOptions options, CommandIo io)
+    private static Command CreateRevoke()
     {
         Argument<long> id = IdArgument();
         var command = new Command("revoke", "Ends a lease now, and deletes its keys.") { id };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             long lease = CheckId("ID", session.Parsed.GetValue(id));
             if (await session.Client.Leases.RevokeAsync(lease, cancellationToken) is not { } deleted)
@@ -92,10 +92,10 @@ internal static class LeaseCommand
         return command;
     }
 
-    private static Command CreateList(GlobalOptions options, CommandIo io)
+    private static Command CreateList()
     {
         var command = new Command("list", "Lists all leases.");
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             IReadOnlyList<Lease> leases = await session.Client.Leases.ListAsync(cancellationToken);
             if (session.IsJson)
@@ -108,7 +108,7 @@ internal static class LeaseCommand
             }
             else
             {
-                Tables.Print(io, ["id", "ttl", "remaining"], leases.Select(lease => new[] { Text(lease.Id), Words(lease.Ttl), Words(lease.Remaining!.Value) }));
+                Tables.Print(session.Io, ["id", "ttl", "remaining"], leases.Select(lease => new[] { Text(lease.Id), Words(lease.Ttl), Words(lease.Remaining!.Value) }));
             }
 
             return ExitCode.Ok;
@@ -116,11 +116,11 @@ internal static class LeaseCommand
         return command;
     }
 
-    private static Command CreateGet(GlobalOptions options, CommandIo io)
+    private static Command CreateGet()
     {
         Argument<long> id = IdArgument();
         var command = new Command("get", "Shows a lease and its keys.") { id };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             long asked = CheckId("ID", session.Parsed.GetValue(id));
             if (await session.Client.Leases.GetAsync(asked, withKeys: true, cancellationToken) is not { } lease)

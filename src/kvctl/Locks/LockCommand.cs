@@ -22,7 +22,7 @@ internal static class LockCommand
     /// <summary>The exit code of shells for a program that cannot be run.</summary>
     private const int NoSuchProgram = 127;
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var name = new Argument<string>("NAME") { Description = "The lock's name." };
         var program = new Argument<string[]>("COMMAND") { Description = "Runs while the lock is held.", Arity = ArgumentArity.ZeroOrMore };
@@ -37,7 +37,7 @@ internal static class LockCommand
         {
             name, program, ttl, wait,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             await using HeldLock? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, ttl, wait, cancellationToken);
             return held is null ? NotHeld(session) : session.Parsed.GetValue(program) is [var file, .. var arguments]
@@ -47,7 +47,7 @@ internal static class LockCommand
         return command;
     }
 
-    public static Command CreateElect(GlobalOptions options, CommandIo io)
+    public static Command CreateElect()
     {
         var name = new Argument<string>("NAME") { Description = "The election's name. The winner's value is in the key with this name." };
         var value = new Argument<string>("VALUE") { Description = "What others should see if this process wins, such as its address." };
@@ -59,7 +59,7 @@ internal static class LockCommand
         {
             name, value, ttl, wait,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string election = session.Parsed.GetValue(name)!;
             byte[] key = Session.KeyBytes("key", election);

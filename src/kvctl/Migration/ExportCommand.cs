@@ -12,7 +12,7 @@ internal static class ExportCommand
     /// <summary>How often it shows progress.</summary>
     private const long ProgressPeriodMs = 2000;
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var prefix = new Argument<string>("PREFIX")
         {
@@ -25,14 +25,14 @@ internal static class ExportCommand
             "Writes keys and values to standard output, a JSON object a line, all as of one revision. kvctl import reads them, also into another cluster. "
             + "Leases and old versions are left out; for a full backup, see snapshot save.\n\nExample: kvctl export config/ > config.ndjson")
         { prefix };
-        CommandRunner.SetAction(command, isWrite: false, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             KeyRange range = KeyRange.Prefix(Session.KeyBytes("prefix", session.Parsed.GetValue(prefix)!));
             long keys = 0;
             long shownUntil = Environment.TickCount64 + ProgressPeriodMs;
             await foreach (KvItem item in session.Client.ListAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken))
             {
-                io.Output.Write(Encoding.UTF8.GetBytes(Json.Write(json => Json.WritePair(json, item.Key.Span, item.Value.Span)) + "\n"));
+                session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Write(json => Json.WritePair(json, item.Key.Span, item.Value.Span)) + "\n"));
                 keys++;
                 if (Environment.TickCount64 >= shownUntil)
                 {

@@ -18,7 +18,7 @@ internal static class ImportCommand
 
     private const long ProgressPeriodMs = 2000;
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var file = new Argument<string?>("FILE")
         {
@@ -40,7 +40,7 @@ internal static class ImportCommand
             + "plain strings, or base64. Existing keys are replaced; others stay. If it stops halfway, run it again. An import into a store without keys, "
             + "and every import from etcd, first raises the revision and compacts all history, so that clients who move read everything again.")
         { file, etcd, prefix, once, delete };
-        CommandRunner.SetAction(command, isWrite: true, options, io, async (session, cancellationToken) =>
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             if (session.Parsed.GetValue(etcd) is { } addresses)
             {
@@ -52,7 +52,7 @@ internal static class ImportCommand
             }
 
             string path = session.Parsed.GetValue(file) ?? throw new UsageException("give a FILE, or --from-etcd");
-            await using Stream input = path == "-" ? io.Input : Open(path);
+            await using Stream input = path == "-" ? session.Io.Input : Open(path);
             using var lines = new StreamReader(input, new UTF8Encoding(false, throwOnInvalidBytes: true), leaveOpen: path == "-");
             return await ImportAsync(session, path == "-" ? "standard input" : $"'{path}'", lines, cancellationToken);
         });

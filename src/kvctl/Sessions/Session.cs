@@ -29,6 +29,7 @@ internal sealed class Session : IDisposable
         Timeout = options.Timeout(parsed);
         Target target = options.Target(parsed, io);
         _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.Authorities));
+        CaFile = options.Authorities(parsed, io);
         ClusterId = target.ClusterId;
         Endpoints = target.Endpoints;
         EndpointsAreGiven = target.AreGiven;
@@ -48,6 +49,9 @@ internal sealed class Session : IDisposable
 
     /// <summary>How to use TLS; null for the system's way.</summary>
     public SslClientAuthenticationOptions? Tls => _tls.Value;
+
+    /// <summary>The file in <c>--cacert</c> or <c>KVCTL_CACERT</c>; null if neither is set.</summary>
+    public string? CaFile { get; }
 
     /// <summary>Whether the user has given a certificate of their own.</summary>
     public bool HasCertificate => Tls?.ClientCertificateContext is not null;

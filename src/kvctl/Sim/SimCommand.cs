@@ -13,7 +13,7 @@ internal static class SimCommand
     /// <summary>More seeds than anybody will ever run, and the sum of two such numbers does not overflow.</summary>
     private const ulong MaxSeed = long.MaxValue / 2;
 
-    public static Command Create(GlobalOptions options, CommandIo io)
+    public static Command Create()
     {
         var seed = new Option<string?>(
             "--seed")
@@ -31,7 +31,7 @@ internal static class SimCommand
         {
             seed, seeds, first,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             if (session.IsJson)
             {
@@ -41,10 +41,10 @@ internal static class SimCommand
             SimRequest request = Check(
                 Parse("--seed", session.Parsed.GetValue(seed)), Parse("--seeds", session.Parsed.GetValue(seeds)),
                     Parse("--first", session.Parsed.GetValue(first)));
-            using var output = new StreamWriter(io.Output, new UTF8Encoding(false), leaveOpen: true) { AutoFlush = io.IsOutputTerminal };
+            using var output = new StreamWriter(session.Io.Output, new UTF8Encoding(false), leaveOpen: true) { AutoFlush = session.Io.IsOutputTerminal };
 
             // Only this command loads the simulator.
-            return Task.FromResult(Run(request, output, io.Error, cancellationToken));
+            return Task.FromResult(Run(request, output, session.Io.Error, cancellationToken));
         });
         return command;
     }

@@ -12,34 +12,34 @@ internal static class SnapshotCommand
     /// <summary>Where a server started without flags listens for peers.</summary>
     private const string DefaultPeer = "127.0.0.1:7500";
 
-    public static Command Create(GlobalOptions options, CommandIo io) =>
+    public static Command Create() =>
         new("snapshot", "Backs up the whole store to a file, checks that file, or starts a new cluster from it.")
         {
-            CreateSave(options, io),
-            CreateInspect(options, io),
-            CreateRestore(options, io),
+            CreateSave(),
+            CreateInspect(),
+            CreateRestore(),
         };
 
-    private static Command CreateSave(GlobalOptions options, CommandIo io)
+    private static Command CreateSave()
     {
         Argument<string> file = File("The file to write. An older one is replaced only after the new one is complete and verified.");
         var command = new Command("save", "Saves the whole store, as of one revision. --timeout limits how long a node may be silent.") { file };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
             SnapshotSave.RunAsync(session, session.Parsed.GetValue(file)!, cancellationToken));
         return command;
     }
 
-    private static Command CreateInspect(GlobalOptions options, CommandIo io)
+    private static Command CreateInspect()
     {
         Argument<string> file = File("The file to check.");
         var command = new Command("inspect",
             "Checks every byte of a snapshot and shows what it holds. Exits with 6 if it is damaged, and says where.") { file };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) =>
+        command.SetAction(isWrite: false, (session, _) =>
             Task.FromResult(SnapshotFiles.Inspect(session, session.Parsed.GetValue(file)!)));
         return command;
     }
 
-    private static Command CreateRestore(GlobalOptions options, CommandIo io)
+    private static Command CreateRestore()
     {
         Argument<string> file = File("The snapshot.");
         var data = new Option<string>("--data")
@@ -67,7 +67,7 @@ internal static class SnapshotCommand
         {
             file, data, name, peer, bump,
         };
-        CommandRunner.SetAction(command, isWrite: false, options, io, (session, _) => Task.FromResult(SnapshotFiles.Restore(
+        command.SetAction(isWrite: false, (session, _) => Task.FromResult(SnapshotFiles.Restore(
             session,
             session.Parsed.GetValue(file)!,
             new RestoreTarget(session.Parsed.GetValue(data)!, session.Parsed.GetValue(name)!, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(bump)))));

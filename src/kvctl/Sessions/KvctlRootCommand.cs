@@ -1,0 +1,66 @@
+using System.CommandLine;
+using RaftStore.Client;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>The root of the command tree. It holds what every <see cref="Session"/> needs: the global options and the standard streams.</summary>
+internal sealed class KvctlRootCommand : RootCommand
+{
+    public KvctlRootCommand(CommandIo io)
+        : base("Reads, writes and manages a RaftStore cluster.\n\n"
+            + "Exit codes: 0 ok, 1 not found, 2 wrong usage, 3 condition failed, 4 unavailable and not applied, 5 a write may have been applied, "
+            + "6 a check failed, 7 not logged in or not permitted")
+    {
+        Io = io;
+        Directives.Clear();
+        GlobalOptions.AddTo(this);
+    }
+
+    public CommandIo Io { get; }
+
+    public GlobalOptions GlobalOptions { get; } = new();
+}
+
+/// <summary>Connects commands to sessions.</summary>
+internal static class CommandExtensions
+{
+    /// <summary>Runs <paramref name="run"/> in a <see cref="Session"/> when the command is invoked. Exceptions become a message and an exit code.</summary>
+    /// <param name="command">A command below a <see cref="KvctlRootCommand"/>.</param>
+    /// <param name="isWrite">Whether the command may have changed the store if it is interrupted.</param>
+    /// <param name="run">Returns the exit code.</param>
+    public static void SetAction(this Command command, bool isWrite, Func<Session, CancellationToken, Task<int>> run) =>
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            var root = (KvctlRootCommand)parsed.RootCommandResult.Command;
+            Session? session = null;
+            try
+            {
+                session = new Session(parsed, root.GlobalOptions, root.Io);
+                return await run(session, cancellationToken);
+            }
+            catch (UsageException e)
+            {
+                root.Io.Note(e.Message);
+                return ExitCode.Usage;
+            }
+            catch (RaftStoreException e)
+            {
+                return Failures.Report(root.Io, session?.IsJson == true, command.FullName()["kvctl ".Length..], e);
+            }
+            catch (OperationCanceledException)
+            {
+                bool mayBeApplied = isWrite && session?.HasClient == true;
+                root.Io.Say(mayBeApplied ? "kvctl: interrupted; the write may have been applied" : "kvctl: interrupted");
+                return mayBeApplied ? ExitCode.Unknown : ExitCode.Unavailable;
+            }
+            finally
+            {
+                session?.Dispose();
+            }
+        });
+
+    /// <summary>The words that invoke a command, such as <c>kvctl snapshot save</c>.</summary>
+    public static string FullName(this Command command) =>
+        command.Parents.OfType<Command>().FirstOrDefault() is { } parent ? $"{parent.FullName()} {command.Name}" : "kvctl";
+}
