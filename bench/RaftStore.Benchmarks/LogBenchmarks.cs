@@ -2,6 +2,7 @@ using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 

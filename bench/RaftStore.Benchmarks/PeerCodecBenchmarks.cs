@@ -4,6 +4,7 @@ using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 
 namespace RaftStore.Benchmarks;

@@ -2,7 +2,9 @@ using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 
 namespace RaftStore.Benchmarks;
 

@@ -1,9 +1,7 @@
-using RaftStore.Kv.Commands;
-
 namespace RaftStore.Kv;
 
 /// <summary>The cluster's settings: everything that affects how an entry is applied but is not in the entry. They are part of the replicated state: every
-/// node has the same ones, snapshots include them, and only an entry (<see cref="SettingsCommand"/>) may change them. <see cref="KvSetting"/> gives their
+/// node has the same ones, snapshots include them, and only an entry (<see cref="Commands.SettingsCommand"/>) may change them. <see cref="KvSetting"/> gives their
 /// names and ranges.</summary>
 public sealed record KvLimits
 {
@@ -33,13 +31,13 @@ public sealed record KvLimits
     public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : Default.QuotaBytes;
 
     /// <summary>The longest key that a put may have, in bytes.</summary>
-    public int MaxKeyBytes { get; init; } = KvCommand.MaxKeyBytesBeforeV4;
+    public int MaxKeyBytes { get; init; } = HardLimits.MaxKeyBytesBeforeV4;
 
     /// <summary>The largest value that a put may have, in bytes.</summary>
     public int MaxValueBytes { get; init; } = 1 << 20;
 
     /// <summary>Maximum number of keys that one range delete or transaction may touch, or <see cref="None"/>.</summary>
-    public long MaxRangeKeys { get; init; } = KvCommand.MaxRangeKeys;
+    public long MaxRangeKeys { get; init; } = HardLimits.MaxRangeKeys;
 
     /// <summary>How long a revision stays readable after the next one has replaced it, in milliseconds of cluster time, or <see cref="None"/>.</summary>
     public long HistoryAgeMs { get; init; } = 10 * 60 * 1000;
@@ -63,9 +61,9 @@ public sealed record KvLimits
     /// <summary>True if these are valid limits for a store.</summary>
     internal bool AreSane =>
         QuotaBytes >= 0
-        && MaxKeyBytes is > 0 and <= KvCommand.MaxKeyBytes
-        && MaxValueBytes is >= 0 and <= KvCommand.MaxValueBytes
-        && MaxRangeKeys is (> 0 and <= KvCommand.MaxRangeKeys) or None
+        && MaxKeyBytes is > 0 and <= HardLimits.MaxKeyBytes
+        && MaxValueBytes is >= 0 and <= HardLimits.MaxValueBytes
+        && MaxRangeKeys is (> 0 and <= HardLimits.MaxRangeKeys) or None
         && HistoryAgeMs >= 0
         && HistoryPercent is >= 0 and <= 100
         && MinHistoryRevisions >= 0
@@ -82,7 +80,7 @@ public sealed record KvLimits
         },
         RulesVersion.V4 => this with
         {
-            MaxKeyBytes = MaxKeyBytes == Default.MaxKeyBytes ? KvCommand.MaxKeyBytes : MaxKeyBytes,
+            MaxKeyBytes = MaxKeyBytes == Default.MaxKeyBytes ? HardLimits.MaxKeyBytes : MaxKeyBytes,
 
             // etcd's limit for a whole request.
             MaxValueBytes = MaxValueBytes == Default.MaxValueBytes ? 1536 << 10 : MaxValueBytes,

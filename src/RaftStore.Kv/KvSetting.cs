@@ -1,5 +1,3 @@
-using RaftStore.Kv.Commands;
-
 namespace RaftStore.Kv;
 
 /// <summary>The unit of a setting.</summary>
@@ -42,11 +40,11 @@ public sealed class KvSetting
     [
         new(1, "quotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.QuotaBytes,
             (limits, value) => limits with { QuotaBytes = value }) { AllowsNone = true },
-        new(2, "keyBytesMax", KvSettingUnit.Bytes, 1, KvCommand.MaxKeyBytes, limits => limits.MaxKeyBytes,
+        new(2, "keyBytesMax", KvSettingUnit.Bytes, 1, HardLimits.MaxKeyBytes, limits => limits.MaxKeyBytes,
             (limits, value) => limits with { MaxKeyBytes = (int)value }),
-        new(3, "valueBytesMax", KvSettingUnit.Bytes, 1, KvCommand.MaxValueBytes, limits => limits.MaxValueBytes,
+        new(3, "valueBytesMax", KvSettingUnit.Bytes, 1, HardLimits.MaxValueBytes, limits => limits.MaxValueBytes,
             (limits, value) => limits with { MaxValueBytes = (int)value }),
-        new(4, "rangeKeysMax", KvSettingUnit.Count, 1, KvCommand.MaxRangeKeys, limits => limits.MaxRangeKeys,
+        new(4, "rangeKeysMax", KvSettingUnit.Count, 1, HardLimits.MaxRangeKeys, limits => limits.MaxRangeKeys,
             (limits, value) => limits with { MaxRangeKeys = value }) { AllowsNone = true },
         new(5, "historyAge", KvSettingUnit.Milliseconds, 0, 365L * 24 * 3_600_000, limits => limits.HistoryAgeMs,
             (limits, value) => limits with { HistoryAgeMs = value }) { AllowsNone = true },
@@ -102,7 +100,7 @@ public sealed class KvSetting
     public bool Allows(long value) => (value >= Least && value <= Most) || (AllowsNone && value == KvLimits.None);
 
     /// <summary>The rules that must be in force before that value is proposed, because older builds cannot read it.</summary>
-    public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > KvCommand.MaxKeyBytesBeforeV4 ? RulesVersion.V4
+    public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > HardLimits.MaxKeyBytesBeforeV4 ? RulesVersion.V4
         : IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 
     /// <summary>Reads its value from those limits.</summary>

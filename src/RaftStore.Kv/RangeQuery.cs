@@ -1,5 +1,3 @@
-using RaftStore.Kv.Commands;
-
 namespace RaftStore.Kv;
 
 /// <summary>By what the items of a range are ordered. Equal ones are in the order of their keys.</summary>

@@ -1,8 +1,6 @@
-using RaftStore.Kv.Commands;
-
 namespace RaftStore.Kv;
 
-/// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="UpgradeRulesCommand"/> raises it.
+/// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="Commands.UpgradeRulesCommand"/> raises it.
 /// So every build replays an entry under the rules that first applied it.</summary>
 /// <remarks>A released version never changes. Whatever gives an entry another result, or a state another hash, needs a new one. <c>COMMANDS.md</c> lists the
 /// differences.</remarks>

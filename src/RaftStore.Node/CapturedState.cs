@@ -1,6 +1,5 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node;
 

@@ -1,5 +1,5 @@
 using RaftStore.Node.Loop;
-using RaftStore.Raft;
+using RaftStore.Raft.Log;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 

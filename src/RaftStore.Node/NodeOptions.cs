@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
 
 namespace RaftStore.Node;

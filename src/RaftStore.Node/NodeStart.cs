@@ -1,6 +1,6 @@
-using RaftStore.Kv;
-using RaftStore.Raft;
+using RaftStore.Kv.Store;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;

@@ -1,13 +1,15 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Forwarding;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;
 

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 
 namespace RaftStore.Node;

@@ -1,4 +1,4 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv;
 
 namespace RaftStore.Node;
 

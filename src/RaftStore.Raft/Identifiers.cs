@@ -73,7 +73,7 @@ public readonly record struct EntryId(long Index, long Term)
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);
 
-/// <summary>Identifies one <see cref="PersistRequest"/>. A completion from the disk names its request, never "up to index N", so that an entry replaced
+/// <summary>Identifies one <see cref="State.PersistRequest"/>. A completion from the disk names its request, never "up to index N", so that an entry replaced
 /// in the meantime does not count as durable.</summary>
 public readonly record struct PersistToken(long Value);
 

@@ -25,3 +25,5 @@ public enum ProgressState
     /// <summary>It needs entries that the log no longer has, so the leader sends a snapshot.</summary>
     Snapshot,
 }
+
+

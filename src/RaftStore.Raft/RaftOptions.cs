@@ -1,5 +1,4 @@
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft;
 
@@ -66,37 +65,4 @@ public sealed class RaftOptions
             throw new ArgumentException("Every bound must be above 0; the catch-up window may be 0.");
         }
     }
-}
-
-/// <summary>The state a node starts from, as read from its disk.</summary>
-public sealed class RaftInitialState
-{
-    /// <summary>The members as of <see cref="Base"/>: from the snapshot, from the founding, or as told to a node when it joined. Configurations in
-    /// <see cref="Batches"/> replace them.</summary>
-    public required Configuration Configuration { get; init; }
-
-    /// <summary>Term and vote.</summary>
-    public HardState HardState { get; init; }
-
-    /// <summary>The entry before the first of <see cref="Batches"/>, which is applied: the snapshot's last entry, or a later one.</summary>
-    public EntryId Base { get; init; }
-
-    /// <summary>Cluster time at <see cref="Base"/>, in milliseconds.</summary>
-    public long BaseClusterTimeMs { get; init; }
-
-    /// <summary>The durable entries after <see cref="Base"/>, contiguous.</summary>
-    public IReadOnlyList<EntryBatch> Batches { get; init; } = [];
-
-    /// <summary>The last entry that the state machine already holds: <see cref="Base"/>, or the end of a batch that is known to be committed.</summary>
-    public EntryId Applied
-    {
-        get => field.Index > Base.Index ? field : Base;
-        init;
-    }
-
-    /// <summary>An index known to be committed; limited to the end of the log.</summary>
-    public long CommitIndex { get; init; }
-
-    /// <summary>The monotonic time at the start, in milliseconds, on the same clock as <see cref="RaftNode.Tick"/>.</summary>
-    public long NowMs { get; init; }
 }

@@ -8,6 +8,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;

@@ -1,9 +1,11 @@
 using System.Globalization;
 using System.Text;
 using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;

@@ -1,8 +1,9 @@
 using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;

@@ -2,6 +2,7 @@ using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Kv.Commands;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;

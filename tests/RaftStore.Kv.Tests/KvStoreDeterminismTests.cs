@@ -1,5 +1,7 @@
 using System.Globalization;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;

@@ -1,6 +1,7 @@
 using System.Text;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;

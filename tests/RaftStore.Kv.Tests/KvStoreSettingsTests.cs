@@ -1,7 +1,9 @@
 using System.Buffers;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
@@ -58,7 +60,7 @@ public sealed class KvStoreSettingsTests
         _store.Current.WriteSnapshot(bytes);
         KvSnapshotLoader loader = new();
         loader.Add(bytes.WrittenSpan);
-        KvView loaded = loader.Complete().Current;
+        KvView loaded = KvStore.FromSnapshot(loader).Current;
 
         Assert.All(KvSetting.All, setting => Assert.Equal(setting.Least, setting.ValueIn(loaded.Limits)));
         Assert.Equal(_store.Current.Hash, loaded.Hash);

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 using Xunit.Abstractions;
 
@@ -65,10 +66,10 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
                 Apply(store, state, 0, PutCommand.Encode(Bytes.Numbered("k", key), "value"u8));
             }
 
-            for (int part = 0; part < Keys; part += KvCommand.MaxRangeKeys)
+            for (int part = 0; part < Keys; part += HardLimits.MaxRangeKeys)
             {
                 // The cost of ten thousand deletions is limited by their number, not by the slices tested here.
-                KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + KvCommand.MaxRangeKeys));
+                KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + HardLimits.MaxRangeKeys));
                 store.Apply(++_index, 0, DeleteRangeCommand.Encode(range));
                 store.Publish();
             }

@@ -1,4 +1,6 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
@@ -126,7 +128,7 @@ public sealed class KvStoreTests
     [Fact]
     public void DeleteRange_OneKeyTooMany_ChangesNothing()
     {
-        for (int i = 0; i <= KvCommand.MaxRangeKeys; i++)
+        for (int i = 0; i <= HardLimits.MaxRangeKeys; i++)
         {
             _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), []));
         }

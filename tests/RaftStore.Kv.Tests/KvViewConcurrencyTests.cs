@@ -5,6 +5,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
@@ -101,7 +102,7 @@ public sealed class KvViewConcurrencyTests
             view.WriteSnapshot(target, _ => Thread.Yield());
             KvSnapshotLoader loader = new();
             loader.Add(target.WrittenSpan);
-            Assert.Equal(view.Hash, loader.Complete().Current.Hash);
+            Assert.Equal(view.Hash, KvStore.FromSnapshot(loader).Current.Hash);
             checks++;
         }
 

@@ -1,9 +1,10 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests;
 
@@ -261,7 +262,7 @@ public sealed class MemoryRulesTests : IDisposable
     [Fact]
     public void Result_OfRulesVersion1_MayBeLongerThan2GiB()
     {
-        KvResult part = new(KvStatus.Done, 2, 0, 0, new KvItem("k"u8.ToArray(), new byte[KvCommand.MaxValueBytes], 2, 2, 1, 0));
+        KvResult part = new(KvStatus.Done, 2, 0, 0, new KvItem("k"u8.ToArray(), new byte[HardLimits.MaxValueBytes], 2, 2, 1, 0));
 
         Assert.InRange((part with { Parts = [.. Enumerable.Repeat(part, 200)] }).EncodedBytes, 3L << 30, 4L << 30);
     }

@@ -1,5 +1,6 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
@@ -27,7 +28,7 @@ public sealed class RulesVersionTests
             Apply(PutCommand.Encode(Bytes.Numbered("q/b", i), new byte[1 << 20]));
         }
 
-        byte[] read = ReadRangeCommand.Encode(new RangeQuery(KeyRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
+        byte[] read = RangeQueryCodec.Encode(new RangeQuery(KeyRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
         byte[] delete = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("q/a")), false);
         KvResult result = Apply(IdempotentCommand.Encode("key", CommandGenerators.EncodeTransaction([], [[delete, .. Enumerable.Repeat(read, reads)]], [])));
 

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 

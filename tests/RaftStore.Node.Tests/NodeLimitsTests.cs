@@ -5,6 +5,7 @@ using RaftStore.Node.Tests.Harness;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests;
 

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests;

@@ -2,6 +2,7 @@ using System.Text;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;
 

@@ -79,7 +79,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
     }
 
     /// <remarks>Asking again as a claim's owner gives its lease a new time to live, which decides when the lease's keys are deleted.</remarks>
-    bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockName.IsAllowed(Name, rights)
+    bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockClaim.IsAllowed(Name, rights)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, rights));
 
     KvResult ICommand<AcquireLockCommand>.Apply(AppliedEntry entry)

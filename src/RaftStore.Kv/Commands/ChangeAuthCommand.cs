@@ -5,7 +5,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes users, roles and tokens, all at once. Whoever proposes it has decided on the basis of one revision of <see cref="Tables.AuthView"/>. If
+/// <summary>Changes users, roles and tokens, all at once. Whoever proposes it has decided on the basis of one revision of <see cref="AuthView"/>. If
 /// there is a newer one, the condition fails, and they must decide again.</summary>
 /// <param name="Revision">That revision.</param>
 /// <param name="IsEnabled">Whether rights are checked afterwards.</param>

@@ -112,7 +112,7 @@ internal static class CommandLayout
         if (!KvCommand.IsKeyLength(key.Length))
         {
             throw new ArgumentOutOfRangeException(nameof(key),
-                FormattableString.Invariant($"A key must have 1 to {KvCommand.MaxKeyBytes} bytes, not {key.Length}."));
+                FormattableString.Invariant($"A key must have 1 to {HardLimits.MaxKeyBytes} bytes, not {key.Length}."));
         }
     }
 }

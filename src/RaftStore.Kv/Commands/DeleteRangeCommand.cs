@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Collections;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
@@ -50,7 +49,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     static bool ICommand<DeleteRangeCommand>.IsOperation => true;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => Start.Length <= KvCommand.MaxKeyBytes && End.Length <= KvCommand.MaxKeyBytes;
+    public bool HasValidKeys => Start.Length <= HardLimits.MaxKeyBytes && End.Length <= HardLimits.MaxKeyBytes;
 
     /// <inheritdoc/>
     public int ValueBytes => 0;
@@ -123,7 +122,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         }
 
         if (WantsPrevious && state.Rules < RulesVersion.V3
-            && new RangeCursor(state.Versions, new RangeQuery(range), ChangeId.Latest).MeasureResult(KvCommand.MaxResultBytes) > KvCommand.MaxResultBytes)
+            && new RangeCursor(state.Versions, new RangeQuery(range), ChangeId.Latest).MeasureResult(HardLimits.MaxResultBytes) > HardLimits.MaxResultBytes)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
         }
@@ -136,8 +135,8 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
 
     private byte[] ToBytes()
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(Start.Length, KvCommand.MaxKeyBytes);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(End.Length, KvCommand.MaxKeyBytes);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(Start.Length, HardLimits.MaxKeyBytes);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(End.Length, HardLimits.MaxKeyBytes);
         byte[] command = new byte[HeaderBytes + Start.Length + End.Length];
         CommandLayout.WriteStart(command, Kind, (byte)((HasEnd ? HasEndFlag : 0) | (WantsPrevious ? WantsPreviousFlag : 0)));
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(StartBytesAt), Start.Length);

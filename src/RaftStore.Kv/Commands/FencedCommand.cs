@@ -69,7 +69,7 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
     }
 
     bool ICommand<FencedCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
-        LockName.IsAllowed(Name, rights) && (state is not null || CommandList.Find(Inner)!.IsAllowed(Inner, rights, state));
+        LockClaim.IsAllowed(Name, rights) && (state is not null || CommandList.Find(Inner)!.IsAllowed(Inner, rights, state));
 
     KvResult ICommand<FencedCommand>.Apply(AppliedEntry entry)
     {

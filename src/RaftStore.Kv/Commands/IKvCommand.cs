@@ -3,7 +3,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>A command to propose, with its conditions. The service and the leader's own jobs take these objects; only the commands know their bytes.</summary>
 public interface IKvCommand
 {
-    /// <summary>False if one of its keys is empty or longer than <see cref="KvCommand.MaxKeyBytes"/>.</summary>
+    /// <summary>False if one of its keys is empty or longer than <see cref="HardLimits.MaxKeyBytes"/>.</summary>
     bool HasValidKeys { get; }
 
     /// <summary>The length of its longest value, in bytes; 0 if it has none.</summary>

@@ -21,7 +21,7 @@ namespace RaftStore.Kv.Commands;
 public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 {
     /// <summary>The longest key.</summary>
-    public const int MaxKeyLength = 64;
+    public const int MaxKeyLength = IdempotencyKey.MaxLength;
 
     /// <summary>How long a result is remembered, in milliseconds of cluster time.</summary>
     public const long RememberedMs = 10 * 60 * 1000;
@@ -51,7 +51,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     internal ReadOnlySpan<byte> Inner { get; }
 
     /// <summary>True if this can be a key.</summary>
-    public static bool IsKey(string text) => text.Length is >= 1 and <= MaxKeyLength && text.All(character => character is > ' ' and <= '~');
+    public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>Gives a key to an encoded command.</summary>
     /// <param name="acknowledged">For a key of a session: the client has the results up to this sequence number, which is below the key's. 0 for none.</param>

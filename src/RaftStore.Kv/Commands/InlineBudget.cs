@@ -1,5 +1,4 @@
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.Commands;
 

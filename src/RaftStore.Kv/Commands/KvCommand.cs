@@ -1,33 +1,17 @@
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Transactions;
+using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Limits and checks for encoded commands of any kind. Each kind has a type of its own that encodes it, such as <see cref="PutCommand"/> and
+/// <summary>Checks for encoded commands of any kind. Each kind has a type of its own that encodes it, such as <see cref="PutCommand"/> and
 /// <see cref="DeleteCommand"/>.</summary>
 public static class KvCommand
 {
-    /// <summary>The longest key, in bytes.</summary>
-    public const int MaxKeyBytes = Mvcc.KeyVersion.MaxKeyBytes;
-
-    /// <summary>The longest key before rules version 4, in bytes.</summary>
-    internal const int MaxKeyBytesBeforeV4 = 4096;
-
-    /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
-    public const int MaxValueBytes = 16 << 20;
-
-    /// <summary>The most keys of one range delete, transaction or lease before rules version 3.</summary>
-    public const int MaxRangeKeys = 10_000;
-
-    /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that
-    /// another node waits for must fit into one frame, with room for the results of <see cref="KvTransaction.MaxPlainTotal"/> operations.</summary>
-    public const int MaxResultBytes = MaxValueBytes + (16 << 10);
-
     /// <summary>True if a key can have this many bytes. The cluster's settings may allow less.</summary>
-    public static bool IsKeyLength(int bytes) => bytes is > 0 and <= MaxKeyBytes;
+    public static bool IsKeyLength(int bytes) => bytes is > 0 and <= HardLimits.MaxKeyBytes;
 
     /// <summary>Returns what is wrong with a command.</summary>
-    /// <returns>Null if <see cref="KvStore.Apply"/> can carry it out.</returns>
+    /// <returns>Null if <see cref="Store.KvStore.Apply"/> can carry it out.</returns>
     public static string? Check(ReadOnlySpan<byte> command) => CommandList.Check(command);
 
     /// <summary>Returns why a command from another node must not be proposed: it is broken, and once committed would stop every node, or a client cannot ask
@@ -40,7 +24,7 @@ public static class KvCommand
     /// <param name="command">Has passed <see cref="Check"/>, and contains no other command.</param>
     public static RulesVersion RulesFor(ReadOnlySpan<byte> command) =>
         (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
-        || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > MaxKeyBytesBeforeV4)
+        || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > HardLimits.MaxKeyBytesBeforeV4)
         || (CommandLayout.TryRead(command, out ChangeAuthCommand auth) && auth.NeedsV4)
             ? RulesVersion.V4 : RulesVersion.V1;
 

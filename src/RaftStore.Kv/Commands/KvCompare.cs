@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 

@@ -47,7 +47,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
     }
 
     bool ICommand<LeaveLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
-        rights.IsKnown && (state?.Locks.Find(Lease) is not { } claim || LockName.IsAllowed(claim.Name, rights));
+        rights.IsKnown && (state?.Locks.Find(Lease) is not { } claim || LockClaim.IsAllowed(claim.Name, rights));
 
     KvResult ICommand<LeaveLockCommand>.Apply(AppliedEntry entry)
     {
@@ -66,7 +66,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
         KvLease lease = state.Leases.Find(Lease)!;
         if (state.Rules >= RulesVersion.V2 && lease.KeySet.Count > 0)
         {
-            state.Locks.LeaseEnded(Lease, state);
+            state.EndLockClaim(Lease);
         }
         else
         {

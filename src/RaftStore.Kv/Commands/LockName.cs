@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
-using RaftStore.Kv.Auth;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
@@ -27,9 +26,6 @@ internal static class LockName
         name = Encoding.UTF8.GetString(text);
         return Utf8.IsValid(text) && LockClaim.IsName(name);
     }
-
-    /// <summary>Whether somebody may take or give back a lock: whoever may write the key with the lock's name.</summary>
-    internal static bool IsAllowed(string name, AccountPermissions rights) => rights.MayWrite(Encoding.UTF8.GetBytes(name));
 
     /// <summary>The holder of a lock as an item of a result: the lock's name, and the owner as the value.</summary>
     internal static KvItem Describe(LockClaim holder) =>

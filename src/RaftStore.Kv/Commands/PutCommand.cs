@@ -122,7 +122,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     {
         CommandLayout.CheckKey(key);
         ArgumentOutOfRangeException.ThrowIfNegative(valueBytes);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(valueBytes, KvCommand.MaxValueBytes);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(valueBytes, HardLimits.MaxValueBytes);
         int length = RoomBytes(key.Length, lease);
         if (target.Length < length)
         {

@@ -56,7 +56,7 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
         return command.Token > 0 ? null : "a release has no token";
     }
 
-    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockName.IsAllowed(Name, rights)
+    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockClaim.IsAllowed(Name, rights)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name)?.Holder is not { } holder || holder.Token != Token
             || state.MayControlLease(holder.Lease, rights));
 

@@ -66,7 +66,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     {
         KvState state = entry.State;
         state.Leases.Remove(lease);
-        state.Locks.LeaseEnded(lease.Id, state);
+        state.EndLockClaim(lease.Id);
         foreach (byte[] key in lease.KeySet)
         {
             VersionedKey held = state.Versions.Find(key);

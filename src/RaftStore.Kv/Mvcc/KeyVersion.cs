@@ -49,9 +49,6 @@ internal readonly record struct VersionStamp(long CreateRevision, long ModRevisi
 /// </remarks>
 internal readonly struct KeyVersion
 {
-    /// <summary>The longest key that a record can have, in bytes.</summary>
-    internal const int MaxKeyBytes = 64 << 10;
-
     private const int CompressedFlag = 1 << 23;
     private const int StampAt = 4;
     private const int MaxHeaderBytes = StampAt + (6 * 10);
@@ -102,7 +99,7 @@ internal readonly struct KeyVersion
     /// <summary>Writes a version.</summary>
     internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp)
     {
-        KvInvariant.Check(key.Length is > 0 and <= MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
+        KvInvariant.Check(key.Length is > 0 and <= HardLimits.MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
         if (value.Length is < ValueCompression.MinValueBytes or > ValueCompression.MaxValueBytes)
         {
             return Write(arena, key, value, stamp);

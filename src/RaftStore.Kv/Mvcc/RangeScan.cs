@@ -1,5 +1,3 @@
-using RaftStore.Kv.Reads;
-
 namespace RaftStore.Kv.Mvcc;
 
 /// <summary>Goes through the keys of a range as of a change. It continues where it was, however the store has changed meanwhile. One thread at a

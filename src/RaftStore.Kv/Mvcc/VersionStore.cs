@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using RaftStore.Kv.Memory;
-using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.Mvcc;
 

@@ -1,10 +1,8 @@
 using System.Buffers;
 using System.Globalization;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Reads;
 
@@ -39,7 +37,7 @@ public readonly ref struct KvChangeSpan
 /// <summary>A read scope: the keys and history of one <see cref="KvView"/>. Until it is disposed, compaction frees nothing that it can read. What it returns
 /// are copies. One thread at a time.</summary>
 /// <remarks>A reader that keeps compacted versions for too long loses them (<see cref="ReaderKind"/>). Its methods then throw
-/// <see cref="RevisionCompactedException"/>; they never return wrong data. They throw <see cref="AccessDeniedException"/> for keys that the view's account
+/// <see cref="RevisionCompactedException"/>; they never return wrong data. They throw <see cref="Auth.AccessDeniedException"/> for keys that the view's account
 /// may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
 public sealed class KvReader : IDisposable
 {
@@ -106,7 +104,7 @@ public sealed class KvReader : IDisposable
         }
 
         return query.Revision <= View.Revision
-            ? new RangeCursor(Store, query, ChangeId.EndOf(View.Revision), this) : throw new RevisionCompactedException(query.Revision);
+            ? new RangeCursor(Store, query, ChangeId.EndOf(View.Revision), NoteProgress) : throw new RevisionCompactedException(query.Revision);
     }
 
     /// <summary>Carries out a transaction that only reads.</summary>

@@ -13,10 +13,6 @@ public enum ReaderKind
     Node,
 }
 
-/// <summary>A read could not go on, because its revision was compacted meanwhile and the versions are gone.</summary>
-public sealed class RevisionCompactedException(long revision)
-    : Exception(FormattableString.Invariant($"Revision {revision} was compacted while it was being read."));
-
 /// <summary>The open readers of a store. Nothing that one of them may read is reclaimed. Any thread.</summary>
 internal sealed class ReaderRegistry
 {
@@ -67,7 +63,7 @@ internal sealed class ReaderRegistry
         }
     }
 
-    /// <inheritdoc cref="KvStore.CheckReaders"/>
+    /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
     /// <param name="firstChange">Readers that need older changes than this keep garbage in memory.</param>
     internal void Check(long firstChange, bool isMemoryShort)
     {

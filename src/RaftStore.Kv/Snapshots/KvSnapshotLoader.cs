@@ -1,13 +1,11 @@
 using System.Buffers.Binary;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Builds a store from the blocks that <see cref="KvReader.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. One thread at
+/// <summary>Builds a store from the blocks that <see cref="Reads.KvReader.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. One thread at
 /// a time.</summary>
 /// <remarks>It reads part by part, in the order of the format. Each part gives the length of the next, and no length is accepted beyond the largest that a
 /// key or a value may have. Versions come in the order of the index, so each is appended without a search.</remarks>
@@ -17,8 +15,8 @@ public sealed class KvSnapshotLoader
     private readonly bool _checksOnly;
 
     // The current key, followed by its current value.
-    private byte[] _keyAndValue = new byte[2 * KvCommand.MaxKeyBytes];
-    private readonly byte[] _lastKey = new byte[KvCommand.MaxKeyBytes];
+    private byte[] _keyAndValue = new byte[2 * HardLimits.MaxKeyBytes];
+    private readonly byte[] _lastKey = new byte[HardLimits.MaxKeyBytes];
     private int _lastKeyBytes;
     private VersionTotals _totals;
 
@@ -101,7 +99,7 @@ public sealed class KvSnapshotLoader
     }
 
     /// <summary>Describes a completely added snapshot, without its store.</summary>
-    /// <exception cref="FormatException">As for <see cref="Complete"/>.</exception>
+    /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     public KvSnapshotFacts Check()
     {
         if (_part != Part.End || _header is null)
@@ -118,14 +116,14 @@ public sealed class KvSnapshotLoader
             : throw Refusal($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
     }
 
-    /// <summary>Returns the store, complete and published.</summary>
+    /// <summary>Returns the loaded state.</summary>
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
-    public KvStore Complete()
+    internal KvState Complete()
     {
         KvInvariant.Check(!_checksOnly, "a loader that only checks was asked for its store");
         Check();
         _state!.Restore(_header!, _totals);
-        return new KvStore(_state);
+        return _state;
     }
 
     private static FormatException Refusal(FormattableString why) => new(FormattableString.Invariant(why));
@@ -209,7 +207,7 @@ public sealed class KvSnapshotLoader
     {
         uint keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(_numbers);
         _versionsLeft = BinaryPrimitives.ReadUInt32LittleEndian(_numbers.AsSpan(4));
-        if (keyBytes is 0 or > KvCommand.MaxKeyBytes || _versionsLeft == 0)
+        if (keyBytes is 0 or > HardLimits.MaxKeyBytes || _versionsLeft == 0)
         {
             throw Refusal($"The snapshot holds a key of {keyBytes} bytes with {_versionsLeft} versions.");
         }
@@ -284,7 +282,7 @@ public sealed class KvSnapshotLoader
     {
         if (_recordsLeft > 0)
         {
-            Expect(Part.RecordHeader, _numbers, SnapshotFormat.RecordHeaderBytes);
+            Expect(Part.RecordHeader, _numbers, TableView.RecordHeaderBytes);
         }
         else
         {

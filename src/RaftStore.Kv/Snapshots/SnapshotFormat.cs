@@ -61,7 +61,6 @@ internal static class SnapshotFormat
 
     internal const int TableHeaderBytes = 16;
 
-    internal const int RecordHeaderBytes = 4;
 
     internal const int KeyHeaderBytes = 8;
 
@@ -70,6 +69,10 @@ internal static class SnapshotFormat
     private const uint Format = 3;
 
     private static ReadOnlySpan<byte> Magic => "RSKVSNAP"u8;
+
+    /// <summary>An upper bound on the bytes that a state's keys, versions and tables take in a snapshot.</summary>
+    internal static long MaxBytesOf(KvState state) =>
+        state.Totals.StoredBytes + (state.Totals.Keys * KeyHeaderBytes) + (state.Totals.Versions * VersionHeaderBytes) + state.Tables.StoredBytes;
 
     internal static void WriteHeader(Span<byte> target, StateSummary summary, int tables)
     {
@@ -177,7 +180,7 @@ internal static class SnapshotFormat
             Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]));
         uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]);
         bool tombstone = stamp.Version == 0;
-        bool sane = claimedBytes <= KvCommand.MaxValueBytes
+        bool sane = claimedBytes <= HardLimits.MaxValueBytes
             && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }
             && (tombstone ? stamp.CreateRevision == 0 && claimedBytes == 0 : stamp.CreateRevision > 0 && stamp.CreateRevision <= stamp.ModRevision);
         if (!sane)

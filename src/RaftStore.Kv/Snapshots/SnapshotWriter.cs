@@ -72,7 +72,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
             foreach (ReadOnlyMemory<byte> record in table.Records())
             {
                 BinaryPrimitives.WriteInt32LittleEndian(header, record.Length);
-                yield return header.AsMemory(0, SnapshotFormat.RecordHeaderBytes);
+                yield return header.AsMemory(0, TableView.RecordHeaderBytes);
                 yield return record;
             }
         }

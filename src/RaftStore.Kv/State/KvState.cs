@@ -1,6 +1,5 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
@@ -10,7 +9,7 @@ namespace RaftStore.Kv.State;
 /// <remarks>
 /// History. Every version since the dropped revision is an event, ordered by revision. Dropping revision R makes R the oldest readable one. The versions that
 /// its events replaced leave the state, and so do its tombstones, because a missing key and one that ended at R read the same from R onwards. Their memory is
-/// reclaimed later, by each node in its own time (<see cref="KvStore.Reclaim"/>). Nothing here may depend on whether that has happened.
+/// reclaimed later, by each node in its own time (<see cref="Store.KvStore.Reclaim"/>). Nothing here may depend on whether that has happened.
 /// <para>A compaction request moves only the compacted revision, and does so at once. The revisions between it and the dropped revision are the backlog. No
 /// view reads them, but they belong to the state, its hash and its size until they are dropped.</para>
 /// <para>Each applied entry drops as many events as it created, <see cref="SpareTrims"/> more, and <see cref="TrimsPerMs"/> for each millisecond of cluster
@@ -133,10 +132,6 @@ internal sealed class KvState
     /// <summary>The sums over all versions.</summary>
     internal ref readonly VersionTotals Totals => ref _totals;
 
-    /// <summary>Maximum bytes of keys, versions and tables in a snapshot.</summary>
-    internal long SnapshotBytes
-        => _totals.StoredBytes + (_totals.Keys * SnapshotFormat.KeyHeaderBytes) + (_totals.Versions * SnapshotFormat.VersionHeaderBytes) + Tables.StoredBytes;
-
     /// <summary>The cost of the versions that are not live, as <see cref="KvLimits.MaxHistoryBytes"/> counts it.</summary>
     internal long HistoryBytes => IsV3 ? _totals.HistoryCost : _totals.HistoryCostBeforeV3;
 
@@ -146,7 +141,7 @@ internal sealed class KvState
     /// <summary>The part of <see cref="UsedBytes"/> that does not give way to puts: since rules version 3 all but history, before that everything.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
-    /// <inheritdoc cref="KvView.IsFull"/>
+    /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _refusedRoomBytes;
 
     /// <summary>The change after which the state is as it is now.</summary>
@@ -249,6 +244,16 @@ internal sealed class KvState
         BeginRevision();
         KeyVersion tombstone = Write(was, key: [], value: [], createRevision: 0, number: 0, expiredLease);
         Leases.Move(tombstone.Key, was.Newest!.Value.Stamp.Lease, 0);
+    }
+
+    /// <summary>Removes the lock claim of a lease, if it has one. If the lock passes to the next claim, the entry's revision becomes its token.</summary>
+    internal void EndLockClaim(long lease)
+    {
+        if (Locks.Remove(lease) is { } next)
+        {
+            BeginRevision();
+            Locks.Change(next with { Token = Revision });
+        }
     }
 
     /// <summary>Makes a revision the oldest readable one. It must be above the present oldest one, and not above the current revision.</summary>

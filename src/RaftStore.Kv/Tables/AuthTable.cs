@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Snapshots;
-using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tables;
 
@@ -71,7 +69,7 @@ internal sealed class AuthTable : Table
         byte[] bytes = record.ToRecord();
         UInt128 hash = Hash128.Of(bytes.AsSpan());
         _sum = unchecked(sign > 0 ? _sum + hash : _sum - hash);
-        _storedBytes += sign * (SnapshotFormat.RecordHeaderBytes + bytes.Length);
+        _storedBytes += sign * (TableView.RecordHeaderBytes + bytes.Length);
     }
 }
 

@@ -2,9 +2,6 @@ using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Snapshots;
-using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tables;
 
@@ -137,7 +134,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     {
         UInt128 hash = Hash128.Of(result.Record);
         _sum = unchecked(sign > 0 ? _sum + hash : _sum - hash);
-        long addedBytes = sign * (SnapshotFormat.RecordHeaderBytes + result.Record.Length);
+        long addedBytes = sign * (TableView.RecordHeaderBytes + result.Record.Length);
         _storedBytes += addedBytes;
         _view = null;
 
@@ -155,12 +152,17 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
 /// <param name="Text">The key as the client sent it; it has no spaces.</param>
 internal readonly record struct IdempotencyKey(long Account, string Text) : IComparable<IdempotencyKey>
 {
+    internal const int MaxLength = 64;
+
+    /// <summary>True for 1 to <see cref="MaxLength"/> visible ASCII characters.</summary>
+    internal static bool IsValid(string text) => text.Length is >= 1 and <= MaxLength && text.All(character => character is > ' ' and <= '~');
+
     /// <summary>Reads the form of <see cref="ToString"/>; null if it is malformed.</summary>
     internal static IdempotencyKey? Parse(string stored)
     {
         IdempotencyKey key = stored.Split(' ') is [string number, string text]
             && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long account) ? new(account, text) : new(0, stored);
-        return IdempotentCommand.IsKey(key.Text) ? key : null;
+        return IsValid(key.Text) ? key : null;
     }
 
     /// <summary>The form in snapshots: <c>ACCOUNT KEY</c>, or only the key for account 0.</summary>

@@ -1,5 +1,4 @@
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
 
 namespace RaftStore.Kv.Tables;
 
@@ -17,20 +16,10 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     public const long MaxTtlMs = 9_000_000_000_000;
 
     /// <summary>Maximum number of keys of one lease before rules version 3.</summary>
-    public const int MaxKeys = KvCommand.MaxRangeKeys;
+    public const int MaxKeys = HardLimits.MaxRangeKeys;
 
     /// <summary>Its keys, in byte order.</summary>
     public IReadOnlyCollection<byte[]> Keys => KeySet;
-
-    /// <summary>Makes sure that a view's reader may read all of its keys.</summary>
-    /// <exception cref="AccessDeniedException">They may not.</exception>
-    public void DemandKeys(KvView view)
-    {
-        foreach (byte[] key in KeySet)
-        {
-            view.Demand(key);
-        }
-    }
 
     /// <summary>The same set, for the applying thread.</summary>
     internal PackedKeySet KeySet { get; init; } = PackedKeySet.Empty;
@@ -48,7 +37,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// out.</summary>
     internal long SettledUpTo { get; init; }
 
-    /// <summary>Its place in the order in which leases end; see <see cref="Tables.LeaseTable"/>. Not part of the replicated state.</summary>
+    /// <summary>Its place in the order in which leases end; see <see cref="LeaseTable"/>. Not part of the replicated state.</summary>
     internal long PlaceMs { get; init; }
 
     /// <summary>True if a lease can have this time to live.</summary>
@@ -59,7 +48,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
     public bool MayBeControlledBy(long account, AccountPermissions rights, string? lockName)
     {
-        if ((IsSession && !IsOwnedBy(account) && !rights.IsEverything) || (lockName is not null && !LockName.IsAllowed(lockName, rights)))
+        if ((IsSession && !IsOwnedBy(account) && !rights.IsEverything) || (lockName is not null && !LockClaim.IsAllowed(lockName, rights)))
         {
             return false;
         }

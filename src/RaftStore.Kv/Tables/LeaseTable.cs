@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
-using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tables;
 

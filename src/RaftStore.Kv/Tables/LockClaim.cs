@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
-using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
@@ -29,13 +29,16 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
     private const int HeaderBytes = 28;
 
     /// <summary>What the claim takes of the quota.</summary>
-    internal long StoredBytes => SnapshotFormat.RecordHeaderBytes + HeaderBytes + Encoding.UTF8.GetByteCount(Name) + Encoding.UTF8.GetByteCount(Owner);
+    internal long StoredBytes => TableView.RecordHeaderBytes + HeaderBytes + Encoding.UTF8.GetByteCount(Name) + Encoding.UTF8.GetByteCount(Owner);
 
     /// <summary>True if this can be a lock's name.</summary>
     public static bool IsName(string text) => text.Length > 0 && !text.Contains('\0', StringComparison.Ordinal) && IsOwner(text);
 
     /// <summary>True if this can be an owner.</summary>
     public static bool IsOwner(string text) => text.Length <= MaxTextBytes && Encoding.UTF8.GetByteCount(text) <= MaxTextBytes;
+
+    /// <summary>Whether a caller may acquire or release a lock. It needs the permission to write the key with the lock's name.</summary>
+    internal static bool IsAllowed(string name, AccountPermissions rights) => rights.MayWrite(Encoding.UTF8.GetBytes(name));
 
     internal byte[] ToRecord()
     {

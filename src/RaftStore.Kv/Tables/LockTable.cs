@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tables;
 
@@ -50,12 +49,12 @@ internal sealed class LockTable : Table
     }
 
     /// <summary>Removes the claim of a lease that has ended, if it has one.</summary>
-    /// <param name="state">Starts a revision if another claim now holds the lock: that revision is its token.</param>
-    internal void LeaseEnded(long lease, KvState state)
+    /// <returns>The waiting claim that now holds the lock and needs a token; null if there is none.</returns>
+    internal LockClaim? Remove(long lease)
     {
         if (Find(lease) is not { } ended)
         {
-            return;
+            return null;
         }
 
         Count(ended, -1);
@@ -68,11 +67,7 @@ internal sealed class LockTable : Table
         LockQueue rest = new(_locks[ended.Name].Claims.Remove(lease));
         _locks = rest.Claims.IsEmpty ? _locks.Remove(ended.Name) : _locks.SetItem(ended.Name, rest);
         _view = null;
-        if (!rest.Claims.IsEmpty && rest.Holder is { Token: 0 } next)
-        {
-            state.BeginRevision();
-            Change(next with { Token = state.Revision });
-        }
+        return !rest.Claims.IsEmpty && rest.Holder is { Token: 0 } next ? next : null;
     }
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tables;
 

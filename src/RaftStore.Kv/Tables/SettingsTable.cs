@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Tables;
 

@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Tables;
 /// Applying thread.</summary>
 internal abstract class Table
 {
-    /// <summary>Bytes that its records take in a snapshot, each with <see cref="Snapshots.SnapshotFormat.RecordHeaderBytes"/>. They count towards the quota
+    /// <summary>Bytes that its records take in a snapshot, each with <see cref="TableView.RecordHeaderBytes"/>. They count towards the quota
     /// like keys and values. Each put asks for the sum, so a table keeps it up to date.</summary>
     internal abstract long StoredBytes { get; }
 

@@ -1,17 +1,18 @@
-using RaftStore.Kv.Commands;
-
 namespace RaftStore.Kv.Tables;
 
 /// <summary>A table as of one applied index. Immutable: any thread can read it for as long as it holds it.
-/// <see cref="KvView.Table"/> finds one by its type; what it offers to readers is public.</summary>
+/// <see cref="Reads.KvView.Table"/> finds one by its type; what it offers to readers is public.</summary>
 public abstract class TableView
 {
     private protected TableView()
     {
     }
 
+    /// <summary>In a snapshot, each record follows its u32 length.</summary>
+    internal const int RecordHeaderBytes = 4;
+
     /// <summary>The longest record: the longest result of a command, and some data about it.</summary>
-    internal const int MaxRecordBytes = KvCommand.MaxResultBytes + (1 << 20);
+    internal const int MaxRecordBytes = HardLimits.MaxResultBytes + (1 << 20);
 
     /// <summary>Identifies the table in snapshots and in the state hash; never reused for another one.</summary>
     internal abstract uint Id { get; }

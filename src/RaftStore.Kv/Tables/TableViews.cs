@@ -1,5 +1,3 @@
-using RaftStore.Kv.State;
-
 namespace RaftStore.Kv.Tables;
 
 /// <summary>All tables as of one applied index. Two instances are equal if their contents are.</summary>

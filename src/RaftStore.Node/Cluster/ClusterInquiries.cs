@@ -1,6 +1,7 @@
 using RaftStore.Node.Calls;
 using RaftStore.Node.Loop;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Cluster;

@@ -1,4 +1,4 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv;
 using RaftStore.Node.Forwarding;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft.Log;

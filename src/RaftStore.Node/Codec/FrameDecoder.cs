@@ -7,6 +7,7 @@ using RaftStore.Node.Wire;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 

@@ -5,6 +5,7 @@ using RaftStore.Node.Membership;
 using RaftStore.Node.Wire;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,5 +1,5 @@
 using RaftStore.Node.Wire;
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 

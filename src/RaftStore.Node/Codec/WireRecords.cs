@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using RaftStore.Node.Wire;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,4 +1,6 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Loop;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;

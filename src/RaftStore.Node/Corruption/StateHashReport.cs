@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Corruption;
 

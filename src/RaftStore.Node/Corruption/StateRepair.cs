@@ -1,6 +1,8 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Storage;
 

@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Corruption;
 

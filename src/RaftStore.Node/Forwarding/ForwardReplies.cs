@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Loop;
 using RaftStore.Raft;

@@ -1,7 +1,9 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Loop;
 

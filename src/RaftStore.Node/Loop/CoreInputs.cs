@@ -1,4 +1,8 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Loop;
 

@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;

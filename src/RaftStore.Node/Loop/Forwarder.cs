@@ -2,6 +2,7 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Forwarding;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Loop;

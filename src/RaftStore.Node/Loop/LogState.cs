@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Loop;

@@ -4,7 +4,7 @@ using RaftStore.Node.Corruption;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Loop;

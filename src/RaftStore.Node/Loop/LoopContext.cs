@@ -2,6 +2,7 @@ using RaftStore.Kv;
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 
 namespace RaftStore.Node.Loop;
 

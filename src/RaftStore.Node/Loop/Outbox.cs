@@ -1,6 +1,8 @@
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Loop;
 

@@ -1,5 +1,7 @@
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Loop;
 

@@ -1,5 +1,7 @@
 using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Loop;
 

@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 
 namespace RaftStore.Node.Loop;
 

@@ -1,6 +1,7 @@
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Roles;
 

@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Loop;
 

@@ -2,6 +2,7 @@ using RaftStore.Node.Calls;
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Loop;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;

@@ -1,6 +1,7 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
@@ -30,7 +31,7 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     /// <summary>Loads the store from the file.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message has the offset.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
-    public static KvStore Load(IFileSystem files, string path) => Read(files, path, new KvSnapshotLoader(), loader => loader.Complete()).Result;
+    public static KvStore Load(IFileSystem files, string path) => Read(files, path, new KvSnapshotLoader(), KvStore.FromSnapshot).Result;
 
     private static (SnapshotFileReader Reader, T Result) Read<T>(IFileSystem files, string path, KvSnapshotLoader loader, Func<KvSnapshotLoader, T> complete)
     {

@@ -1,10 +1,11 @@
 using System.Net;
 using System.Security.Cryptography;
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;

@@ -1,7 +1,8 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
@@ -91,7 +92,7 @@ public static class NodeRecovery
                 loadedBytes += block.Length;
             }
 
-            return loader.Complete();
+            return KvStore.FromSnapshot(loader);
         }
         catch (FormatException exception)
         {

@@ -1,5 +1,5 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;

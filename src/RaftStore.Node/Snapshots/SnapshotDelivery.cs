@@ -1,6 +1,7 @@
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Loop;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Snapshots;
 

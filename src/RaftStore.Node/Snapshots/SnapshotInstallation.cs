@@ -1,5 +1,6 @@
 using RaftStore.Node.Loop;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Snapshots;
 

@@ -1,7 +1,8 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Raft;
-using RaftStore.Raft.Roles;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Replication;
 using RaftStore.Storage;
 
 namespace RaftStore.Node.Snapshots;

@@ -1,5 +1,5 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Loop;
 using RaftStore.Raft;
 using RaftStore.Storage.Files;
@@ -47,7 +47,7 @@ internal sealed class SnapshotLoading(SnapshotStore store, int pieceBytes, Input
         {
             if (_pass!.ReadNext())
             {
-                KvStore loaded = _pass.Loader.Complete();
+                KvStore loaded = KvStore.FromSnapshot(_pass.Loader);
                 _pass.Close();
                 (_pass, _order) = (null, null);
                 reports.AddEvent(new SnapshotLoaded(order.Metadata, loaded));

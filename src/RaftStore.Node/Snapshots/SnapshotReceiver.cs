@@ -1,6 +1,6 @@
 using RaftStore.Kv.Snapshots;
 using RaftStore.Node.Loop;
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 

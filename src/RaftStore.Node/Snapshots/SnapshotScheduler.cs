@@ -1,7 +1,7 @@
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Loop;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

@@ -1,6 +1,6 @@
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
-using RaftStore.Raft.Roles;
+using RaftStore.Raft.Replication;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

@@ -1,4 +1,6 @@
-using RaftStore.Raft.Roles;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Reads;
 

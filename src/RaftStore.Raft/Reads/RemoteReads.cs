@@ -1,3 +1,6 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
 namespace RaftStore.Raft.Reads;
 
 /// <summary>Reads that a follower has asked its leader to confirm and that are still unanswered.</summary>

@@ -1,4 +1,6 @@
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Quorum;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 

@@ -1,3 +1,6 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
 namespace RaftStore.Raft.Roles;
 
 /// <summary>Campaigns in a new term (thesis §3.4). Its own vote counts, and its requests are sent, only once that vote is durable. Otherwise it could

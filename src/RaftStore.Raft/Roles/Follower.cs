@@ -1,5 +1,7 @@
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Reads;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 

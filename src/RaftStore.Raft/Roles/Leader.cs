@@ -1,6 +1,9 @@
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Reads;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 

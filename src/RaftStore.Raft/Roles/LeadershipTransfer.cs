@@ -1,3 +1,7 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.State;
+
 namespace RaftStore.Raft.Roles;
 
 /// <summary>Hands leadership over (thesis §3.10): the leader takes no new proposals, sends the target the rest of the log, and asks it to campaign at

@@ -1,5 +1,7 @@
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Quorum;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 

@@ -1,3 +1,6 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
 namespace RaftStore.Raft.Roles;
 
 /// <summary>Asks whether it could win an election before it raises any term (thesis §9.6). So a node that was cut off, or that hears everyone except the

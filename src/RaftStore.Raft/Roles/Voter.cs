@@ -1,3 +1,6 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
 namespace RaftStore.Raft.Roles;
 
 /// <summary>Decides how a node votes. The rules are the same in every role; only whether the node is in contact with a leader depends on the role.</summary>

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Net.Http.Headers;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Limits;
@@ -35,7 +35,7 @@ internal static class ServerApp
     private const int UnfinishedRequests = 2000;
 
     /// <summary>Room for a key, and for what surrounds a value, in a gRPC message.</summary>
-    private const int MessageRoomBytes = 2 * KvCommand.MaxKeyBytes;
+    private const int MessageRoomBytes = 2 * HardLimits.MaxKeyBytes;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
 
@@ -87,7 +87,7 @@ internal static class ServerApp
         builder.Services.AddSingleton<EtcdApi>();
         builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
         builder.Services.AddSingleton<HttpApi>();
-        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = KvCommand.MaxValueBytes + MessageRoomBytes);
+        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageRoomBytes);
         builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<StoreService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
         builder.Services.AddHostedService<NodeHostService>();
         builder.Services.AddHostedService(services => services.GetRequiredService<NodeQuota>());

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Text;
-using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Server.Api.Http;

@@ -2,6 +2,8 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Kvctl.Output;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Recovery;
 using RaftStore.Server.Settings;

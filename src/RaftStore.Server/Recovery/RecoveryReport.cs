@@ -1,4 +1,6 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Kvctl.Output;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Recovery;
 

@@ -1,6 +1,5 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Server.Security;
 
@@ -13,7 +12,7 @@ namespace RaftStore.Server.Security;
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
     /// <summary>How many keys or ranges a line names. A request with more has further lines before its last, with the outcome <c>continued</c>.</summary>
-    private const int MaxKeys = KvTransaction.MaxPlainTotal;
+    private const int MaxKeys = HardLimits.MaxPlainOperations;
 
     /// <summary>Paths and names are cut after this many characters, because a stranger may have chosen them.</summary>
     private const int MaxTextLength = 200;

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
@@ -205,7 +206,7 @@ internal sealed class AuthService(StoreService store, Permissions permissions, P
                 $"There may be {AuthView.MaxRecords} users, roles and tokens, of {AuthRecord.MaxBytes >> 10} KiB each.");
         }
 
-        if (change.Encode().Length > KvCommand.MaxValueBytes)
+        if (change.Encode().Length > HardLimits.MaxValueBytes)
         {
             return new Problem(ProblemType.AuthConflict, "This changes more accounts than fit into one log entry. Take the role from some of them first.");
         }

@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Server.Settings;

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 
 namespace RaftStore.Server.Service;

@@ -1,5 +1,5 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Raft;
 using RaftStore.Server.Startup;

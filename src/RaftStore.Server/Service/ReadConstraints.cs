@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 
 namespace RaftStore.Server.Service;

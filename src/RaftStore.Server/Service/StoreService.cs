@@ -1,9 +1,9 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Transactions;
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
 using RaftStore.Server.Limits;
@@ -147,7 +147,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         }
 
         ReadOnlyMemory<byte> command = transaction.Encode();
-        if (await CheckTransactionAsync(command.Length - (command.Length <= KvCommand.MaxValueBytes ? uncountedBytes : 0)) is { } tooLong)
+        if (await CheckTransactionAsync(command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0)) is { } tooLong)
         {
             return new ChangeOutcome(default, tooLong);
         }
@@ -311,7 +311,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         // The cluster's own limits are checked where the command is applied: this node may not know the latest ones.
         return command.HasValidKeys
             ? (command.ValueBytes <= settings.MaxValueBytes ? null : ValueTooLong())
-            : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {KvCommand.MaxKeyBytes} bytes.");
+            : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
     /// <summary>Proposes a command, unless a member could not read it, or this node has no room for it.</summary>

@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 
 namespace RaftStore.Server.Startup;
 

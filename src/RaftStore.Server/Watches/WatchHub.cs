@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Startup;

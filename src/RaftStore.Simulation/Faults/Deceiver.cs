@@ -4,6 +4,7 @@ using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Corruption;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.World;

@@ -3,6 +3,7 @@ using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.World;

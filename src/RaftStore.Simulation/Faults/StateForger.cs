@@ -1,6 +1,6 @@
 using System.Text;
-using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Corruption;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;

@@ -4,8 +4,10 @@ using RaftStore.Node.Forwarding;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
-using RaftStore.Raft.Roles;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.State;
 using RaftStore.Simulation.World;
 using RaftStore.Storage.Wal;
 

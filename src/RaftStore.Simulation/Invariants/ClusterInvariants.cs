@@ -6,8 +6,10 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Forwarding;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Simulation.World;
 

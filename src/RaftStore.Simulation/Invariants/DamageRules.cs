@@ -1,6 +1,6 @@
 using RaftStore.Node.Recovery;
-using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Time;

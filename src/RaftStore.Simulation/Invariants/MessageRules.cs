@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.World;

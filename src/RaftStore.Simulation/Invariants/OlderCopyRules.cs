@@ -3,6 +3,7 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.World;

@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Time;

@@ -1,5 +1,6 @@
 using RaftStore.Raft;
-using RaftStore.Raft.Roles;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Replication;
 using RaftStore.Simulation.World;
 
 namespace RaftStore.Simulation.Invariants;

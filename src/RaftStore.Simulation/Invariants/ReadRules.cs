@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Simulation.World;
 

@@ -1,5 +1,6 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.World;
 
 namespace RaftStore.Simulation.Invariants;

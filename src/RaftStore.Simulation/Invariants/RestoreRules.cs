@@ -1,4 +1,5 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Simulation.Disk;

@@ -1,7 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Transactions;
 using RaftStore.Simulation.Invariants;
 
 namespace RaftStore.Simulation.Model;
@@ -38,7 +38,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
     private ModelAnswer Apply(ReadOnlySpan<byte> command) => command[0] switch
     {
         KvTransaction.Kind => Transact(command),
-        ReadRangeCommand.Kind => Answer(),
+        RangeQueryCodec.Kind => Answer(),
         _ when CommandLayout.TryRead(command, out PutCommand put) => Put(put),
         _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(KeyRange.Only(delete.Key.ToArray())),
         _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),

@@ -1,6 +1,5 @@
 using System.Text;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Simulation.Invariants;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.World;

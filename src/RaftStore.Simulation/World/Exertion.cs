@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Store;
 using RaftStore.Node;
 using RaftStore.Node.Loop;
 using RaftStore.Simulation.Invariants;

@@ -1,4 +1,4 @@
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Storage.Snapshots;
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;

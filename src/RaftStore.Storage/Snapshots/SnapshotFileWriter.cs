@@ -1,5 +1,6 @@
 using System.Buffers;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;

@@ -1,4 +1,4 @@
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;

@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;

@@ -1,5 +1,6 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;

@@ -1,10 +1,11 @@
 using System.Runtime.Versioning;
 using System.Text;
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Kvctl.Tests.Fakes;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Kvctl.Tests.Snapshots;

@@ -1,8 +1,10 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Auth;
 

@@ -1,4 +1,3 @@
-using RaftStore.Kv.Auth;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Auth;

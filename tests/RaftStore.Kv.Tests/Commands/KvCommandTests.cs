@@ -1,5 +1,6 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Commands;
@@ -106,7 +107,7 @@ public sealed class KvCommandTests
     {
         Assert.Null(KvCommand.CheckRequest(Samples[0]));
         Assert.NotNull(KvCommand.CheckRequest(new ExpireLeasesCommand(1).Encode().Span));
-        Assert.NotNull(KvCommand.CheckRequest(ReadRangeCommand.Encode(new RangeQuery(Bytes.Range("", null)))));
+        Assert.NotNull(KvCommand.CheckRequest(RangeQueryCodec.Encode(new RangeQuery(Bytes.Range("", null)))));
         Assert.NotNull(KvCommand.CheckRequest([]));
     }
 
@@ -172,7 +173,7 @@ public sealed class KvCommandTests
     [Fact]
     public void HasValidKeys_KeyEmptyOrTooLong_IsFalse()
     {
-        byte[] tooLong = new byte[KvCommand.MaxKeyBytes + 1];
+        byte[] tooLong = new byte[HardLimits.MaxKeyBytes + 1];
 
         Assert.False(new PutCommand([], "v"u8).HasValidKeys);
         Assert.False(new PutCommand(tooLong, "v"u8).HasValidKeys);
@@ -344,14 +345,14 @@ public sealed class KvCommandTests
     [Fact]
     public void Encoders_InvalidArguments_Throw()
     {
-        byte[] tooLong = new byte[KvCommand.MaxKeyBytes + 1];
+        byte[] tooLong = new byte[HardLimits.MaxKeyBytes + 1];
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode([], "v"u8));
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode(tooLong, "v"u8));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteCommand.Encode(tooLong));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.From(tooLong)));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.Between("a"u8.ToArray(), tooLong)));
         Assert.Throws<ArgumentOutOfRangeException>(
-            () => PutCommand.WriteHeader(new byte[64], "k"u8, KvCommand.MaxValueBytes + 1, default, wantsPrevious: false));
+            () => PutCommand.WriteHeader(new byte[64], "k"u8, HardLimits.MaxValueBytes + 1, default, wantsPrevious: false));
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.WriteHeader(new byte[64], "k"u8, -1, default, wantsPrevious: false));
         Assert.Throws<ArgumentException>(() => PutCommand.WriteHeader(new byte[20], "k"u8, 0, default, wantsPrevious: false));
         Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.Exists, 1)));

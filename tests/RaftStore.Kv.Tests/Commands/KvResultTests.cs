@@ -1,4 +1,3 @@
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Commands;

@@ -1,7 +1,8 @@
 using System.Text;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Transactions;
 using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Kv.Tests.Fuzzing;
@@ -25,7 +26,7 @@ public sealed class KvFuzzTests
         byte[][] samples =
         [
             new KvTransaction(compares, operations, nesting).Encode().ToArray(),
-            ReadRangeCommand.Encode(new RangeQuery(KeyRange.Prefix(key)) { Revision = 3, IsDescending = true }),
+            RangeQueryCodec.Encode(new RangeQuery(KeyRange.Prefix(key)) { Revision = 3, IsDescending = true }),
             PutCommand.Encode(key, [1, 2, 3]),
             PutCommand.Encode(key, [1, 2, 3], new KvCondition(KvConditionKind.ModRevisionIs, 1), wantsPrevious: true),
             DeleteCommand.Encode(key, new KvCondition(KvConditionKind.Exists, 0)),

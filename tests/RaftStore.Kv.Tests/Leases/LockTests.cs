@@ -1,7 +1,8 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Leases;
 

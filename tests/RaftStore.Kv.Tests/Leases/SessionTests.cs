@@ -1,4 +1,5 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 

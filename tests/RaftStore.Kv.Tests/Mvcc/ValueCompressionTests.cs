@@ -1,5 +1,6 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Mvcc;

@@ -1,6 +1,5 @@
 using System.Text;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.Tests.Mvcc;
 
@@ -68,7 +67,7 @@ public sealed class VersionStoreTests : IDisposable
     public void Keys_Of64KiBThatDifferInTheLastBytes_AreKeptApart()
     {
         NextRevision();
-        string[] keys = [.. Enumerable.Range(0, 300).Select(number => KeyOf(number).PadLeft(KeyVersion.MaxKeyBytes, 'x'))];
+        string[] keys = [.. Enumerable.Range(0, 300).Select(number => KeyOf(number).PadLeft(HardLimits.MaxKeyBytes, 'x'))];
         Array.ForEach(keys, key => Write(key, "v"));
         Write(keys[7], null);
         ReclaimBefore(3);

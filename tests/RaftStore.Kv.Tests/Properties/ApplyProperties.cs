@@ -2,6 +2,7 @@ using CsCheck;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 
@@ -35,8 +36,8 @@ public sealed class ApplyProperties
     {
         // Values of the largest size are slow to write. So they lie between the keys that the transactions use, and are only put back when they are gone.
         string[] keys = ["a", "b", "b+", "b++", "c", "d"];
-        byte[][] puts = [.. keys.Select(key => PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? KvCommand.MaxValueBytes : 0]))];
-        KvLimits limits = new() { MaxValueBytes = KvCommand.MaxValueBytes, HistoryAgeMs = 0, MinHistoryRevisions = 0 };
+        byte[][] puts = [.. keys.Select(key => PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? HardLimits.MaxValueBytes : 0]))];
+        KvLimits limits = new() { MaxValueBytes = HardLimits.MaxValueBytes, HistoryAgeMs = 0, MinHistoryRevisions = 0 };
         CommandGenerators commands = new(Gen.OneOf("a", "b", "c", "d").Select(Bytes.Of), Gen.Const(Array.Empty<byte>()));
         foreach (RulesVersion rules in Enum.GetValues<RulesVersion>().Distinct())
         {

@@ -2,9 +2,9 @@ using System.Buffers.Binary;
 using CsCheck;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Properties;
 
@@ -42,7 +42,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     internal static CommandGenerators Small { get; } = new(
         Gen.Frequency(
             (6, Bytes.Of("a")), (3, Bytes.Of("a\0")), (6, Bytes.Of("b")), (3, Bytes.Of("c")), (1, [0]),
-            (1, [.. Enumerable.Repeat(byte.MaxValue, KvCommand.MaxKeyBytes)])),
+            (1, [.. Enumerable.Repeat(byte.MaxValue, HardLimits.MaxKeyBytes)])),
         Gen.Frequency((4, []), (4, Bytes.Of("x")), (4, Bytes.Of("y")), (1, new byte[IdempotentCommand.MaxResultBytes])));
 
     /// <summary>Turns permissions on. Root has all; account 3 has the prefix a, 4 has b, 5 may only write, and 6 may only read.</summary>
@@ -96,7 +96,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
 
     private Gen<byte[]> Read => Gen.Select(
         Range, Gen.OneOf(0, 1, 2, int.MaxValue), Gen.OneOf(Gen.Const(ItemOrder.Key), Gen.Enum<ItemOrder>()), Gen.Int[0, 9], Optional.Array[5],
-        (range, limit, order, form, revisions) => ReadRangeCommand.Encode(new RangeQuery(range)
+        (range, limit, order, form, revisions) => RangeQueryCodec.Encode(new RangeQuery(range)
         {
             Limit = limit,
             Order = order,

@@ -1,5 +1,6 @@
 using CsCheck;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Tests.Properties;

@@ -6,6 +6,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 using static RaftStore.Kv.Tests.Support.SnapshotBytes;
 
@@ -115,7 +116,7 @@ public sealed class KvSnapshotTests
             loader.Add(bytes.AsSpan(at, Math.Min(blockBytes, bytes.Length - at)));
         }
 
-        AssertSame(store.Current, loader.Complete().Current);
+        AssertSame(store.Current, KvStore.FromSnapshot(loader).Current);
     }
 
     [Fact]
@@ -128,7 +129,7 @@ public sealed class KvSnapshotTests
             KvSnapshotLoader loader = new();
             loader.Add(bytes.AsSpan(0, cut));
             loader.Add(bytes.AsSpan(cut));
-            Assert.Equal(store.Current.Hash, loader.Complete().Current.Hash);
+            Assert.Equal(store.Current.Hash, KvStore.FromSnapshot(loader).Current.Hash);
         }
     }
 
@@ -140,7 +141,7 @@ public sealed class KvSnapshotTests
         {
             KvSnapshotLoader loader = new();
             loader.Add(bytes.AsSpan(0, length));
-            Assert.Throws<FormatException>(() => loader.Complete());
+            Assert.Throws<FormatException>(() => KvStore.FromSnapshot(loader));
         }
     }
 
@@ -167,7 +168,7 @@ public sealed class KvSnapshotTests
         KvSnapshotLoader loader = new();
         Assert.Throws<FormatException>(() => loader.Add(new byte[500]));
         Assert.Throws<FormatException>(() => loader.Add(bytes));
-        Assert.Throws<FormatException>(() => loader.Complete());
+        Assert.Throws<FormatException>(() => KvStore.FromSnapshot(loader));
         KvSnapshotLoader completed = new();
         completed.Add(bytes);
         completed.Complete();
@@ -278,7 +279,7 @@ public sealed class KvSnapshotTests
     [Fact]
     public void WriteSnapshot_LargeValues_UsesSmallBuffers()
     {
-        KvStore store = Bytes.Store(new KvLimits { MaxValueBytes = KvCommand.MaxValueBytes });
+        KvStore store = Bytes.Store(new KvLimits { MaxValueBytes = HardLimits.MaxValueBytes });
         store.Apply(1, 0, PutCommand.Encode("large"u8, new byte[1 << 20]));
         store.Apply(2, 0, PutCommand.Encode("larger"u8, new byte[3 << 20]));
         store.Publish();

@@ -1,4 +1,5 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 using static RaftStore.Kv.Tests.Support.SnapshotBytes;
 

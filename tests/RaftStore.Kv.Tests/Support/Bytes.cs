@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
 
 namespace RaftStore.Kv.Tests.Support;
 

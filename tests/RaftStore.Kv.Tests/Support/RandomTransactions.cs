@@ -1,5 +1,5 @@
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Transactions;
+using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Kv.Tests.Support;
 

@@ -1,5 +1,7 @@
 using System.Buffers;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Store;
 
 namespace RaftStore.Kv.Tests.Support;
 
@@ -17,7 +19,7 @@ internal static class SnapshotBytes
     {
         KvSnapshotLoader loader = new();
         loader.Add(bytes);
-        return loader.Complete();
+        return KvStore.FromSnapshot(loader);
     }
 
     internal static void AssertSame(KvView expected, KvView actual)

@@ -1,7 +1,7 @@
 using System.Buffers;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv;
 

@@ -1,5 +1,7 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Tests.Tables;

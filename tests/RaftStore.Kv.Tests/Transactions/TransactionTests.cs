@@ -1,7 +1,8 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Kv.Transactions;
 
 namespace RaftStore.Kv.Tests.Transactions;
 
@@ -345,15 +346,15 @@ public sealed class TransactionTests
     [Fact]
     public void Reads_OfTooManyKeys_AreRefusedBeforeAnythingChanges()
     {
-        for (int i = 0; i < KvCommand.MaxRangeKeys; i++)
+        for (int i = 0; i < HardLimits.MaxRangeKeys; i++)
         {
             _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), default));
         }
 
         _store.Publish();
 
-        Assert.Equal(KvCommand.MaxRangeKeys, Do(ReadingAll(times: 1)).Parts[0].Parts.Count);
-        Assert.Equal((KvStatus.RangeTooLarge, 1L + KvCommand.MaxRangeKeys), (Do(ReadingAll(times: 2)).Status, _store.Current.Revision));
+        Assert.Equal(HardLimits.MaxRangeKeys, Do(ReadingAll(times: 1)).Parts[0].Parts.Count);
+        Assert.Equal((KvStatus.RangeTooLarge, 1L + HardLimits.MaxRangeKeys), (Do(ReadingAll(times: 2)).Status, _store.Current.Revision));
         Assert.Equal(KvStatus.RangeTooLarge, _store.Current.Read(ReadingAll(times: 2)).Status);
     }
 

@@ -2,7 +2,7 @@ using RaftStore.Node.Cluster;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Tests.Harness;
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Calls;
 

@@ -1,8 +1,9 @@
-using RaftStore.Kv.Commands;
+using RaftStore.Kv;
 using RaftStore.Node.Cluster;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Forwarding;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Codec;
 

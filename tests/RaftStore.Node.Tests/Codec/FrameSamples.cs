@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Cluster;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Corruption;
@@ -9,6 +8,7 @@ using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Codec;
 

@@ -1,6 +1,6 @@
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Harness;
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Divergence;
 

@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Forwarding;
 
 namespace RaftStore.Node.Tests.Forwarding;

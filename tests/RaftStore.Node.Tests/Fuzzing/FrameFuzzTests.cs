@@ -1,7 +1,7 @@
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Codec;
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Node.Tests.Fuzzing;

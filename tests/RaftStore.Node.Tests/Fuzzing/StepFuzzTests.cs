@@ -6,6 +6,7 @@ using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Node.Tests.Fuzzing;

@@ -2,6 +2,7 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Harness;

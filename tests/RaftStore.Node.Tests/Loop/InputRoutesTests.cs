@@ -1,6 +1,7 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Pump;
 

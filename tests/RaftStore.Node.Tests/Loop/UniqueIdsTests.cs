@@ -2,6 +2,7 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Loop;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Tests.Pump;
 

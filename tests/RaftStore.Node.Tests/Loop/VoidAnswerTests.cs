@@ -4,6 +4,7 @@ using RaftStore.Node.Tests.Codec;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Pump;

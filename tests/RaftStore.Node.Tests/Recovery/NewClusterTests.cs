@@ -1,6 +1,8 @@
 using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;

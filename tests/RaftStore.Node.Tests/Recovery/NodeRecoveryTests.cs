@@ -4,6 +4,7 @@ using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 

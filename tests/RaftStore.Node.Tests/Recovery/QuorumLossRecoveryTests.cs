@@ -1,11 +1,13 @@
 using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;

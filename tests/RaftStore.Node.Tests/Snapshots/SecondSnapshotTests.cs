@@ -1,7 +1,7 @@
 using RaftStore.Node.Codec;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Harness;
-using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;

@@ -2,6 +2,7 @@ using RaftStore.Kv.Reads;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;

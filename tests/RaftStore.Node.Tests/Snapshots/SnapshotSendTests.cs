@@ -1,5 +1,6 @@
 using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;

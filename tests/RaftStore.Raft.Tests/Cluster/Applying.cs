@@ -1,3 +1,4 @@
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Tests.Cluster;

@@ -1,7 +1,10 @@
 using System.Text;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Tests.Cluster;
 

@@ -1,4 +1,5 @@
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.Tests.Cluster;
 

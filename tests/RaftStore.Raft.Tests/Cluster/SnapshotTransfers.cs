@@ -1,3 +1,5 @@
+using RaftStore.Raft.Protocol;
+
 namespace RaftStore.Raft.Tests.Cluster;
 
 /// <summary>Sends snapshots in chunks from leaders to followers, over a network that may lose any chunk.</summary>

@@ -1,3 +1,4 @@
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Lab;

@@ -1,4 +1,6 @@
 using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 

@@ -1,4 +1,5 @@
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Paper;

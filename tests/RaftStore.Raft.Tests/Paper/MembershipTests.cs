@@ -1,5 +1,8 @@
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Paper;

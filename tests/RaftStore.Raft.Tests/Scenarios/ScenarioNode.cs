@@ -1,5 +1,8 @@
 using System.Globalization;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Scenarios;

@@ -1,7 +1,10 @@
 using System.Globalization;
 using System.Text;
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Scenarios;

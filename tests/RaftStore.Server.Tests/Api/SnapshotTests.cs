@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
 using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;

@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 
@@ -24,7 +23,7 @@ public sealed class ListCursorTests
     [Fact]
     public void Cursor_LongestKey_FitsIntoAUrl()
     {
-        string text = new ListCursor(1, 2, new byte[KvCommand.MaxKeyBytes]).Encode();
+        string text = new ListCursor(1, 2, new byte[HardLimits.MaxKeyBytes]).Encode();
 
         Assert.Null(ListCursor.TryDecode(text, 2, out _));
         Assert.InRange(text.Length, 1, 6000);

@@ -1,5 +1,5 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;

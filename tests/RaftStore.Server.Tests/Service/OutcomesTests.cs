@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;

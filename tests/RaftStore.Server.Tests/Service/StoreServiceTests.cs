@@ -35,7 +35,7 @@ public sealed class StoreServiceTests(OneNode node)
     [Fact]
     public async Task Write_EmptyOrTooLongKey_IsRefused()
     {
-        byte[] tooLong = new byte[KvCommand.MaxKeyBytes + 1];
+        byte[] tooLong = new byte[HardLimits.MaxKeyBytes + 1];
 
         Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new PutCommand([], "1"u8))).Problem?.Type);
         Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new DeleteCommand(tooLong))).Problem?.Type);
@@ -44,7 +44,7 @@ public sealed class StoreServiceTests(OneNode node)
 
     [Theory]
     [InlineData(OneNode.MaxValueBytes + 1)]
-    [InlineData(KvCommand.MaxValueBytes + 1)]
+    [InlineData(HardLimits.MaxValueBytes + 1)]
     public async Task Write_ValueAboveTheNodesLimit_IsRefused(int valueBytes)
     {
         ChangeOutcome outcome = await _store.WriteAsync(Call, new PutCommand(Encoding.UTF8.GetBytes(OneNode.Key()), new byte[valueBytes]));

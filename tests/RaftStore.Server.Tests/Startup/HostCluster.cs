@@ -3,6 +3,7 @@ using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;

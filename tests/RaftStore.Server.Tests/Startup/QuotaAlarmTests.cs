@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Store;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
 

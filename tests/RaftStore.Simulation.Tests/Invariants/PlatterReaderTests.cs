@@ -1,6 +1,8 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;

@@ -1,4 +1,4 @@
-using RaftStore.Kv;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Simulation.Disk;

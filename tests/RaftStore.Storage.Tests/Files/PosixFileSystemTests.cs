@@ -1,5 +1,6 @@
 using System.Runtime.Versioning;
 using RaftStore.Raft;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;

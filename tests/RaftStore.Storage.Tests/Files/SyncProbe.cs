@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftStore.Raft;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 

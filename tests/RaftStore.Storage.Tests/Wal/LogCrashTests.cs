@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 

@@ -1,6 +1,7 @@
 using System.Runtime.Versioning;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 

@@ -1,5 +1,6 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 

@@ -1,6 +1,6 @@
 using RaftStore.Etcd;
+using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Reads;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 

@@ -1,8 +1,7 @@
 using System.Buffers;
 using System.Numerics;
 using RaftStore.Etcd;
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Limits;
 

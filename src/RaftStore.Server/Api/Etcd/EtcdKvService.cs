@@ -3,6 +3,7 @@ using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Api.Http;

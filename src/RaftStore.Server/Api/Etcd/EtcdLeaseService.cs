@@ -1,9 +1,9 @@
 using System.Threading.Channels;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
@@ -96,7 +96,7 @@ internal sealed class EtcdLeaseService(NodeHost host, StoreService store, Server
 
         if (request.Keys)
         {
-            lease.DemandKeys(view);
+            view.Demand(lease);
         }
 
         return new LeaseTimeToLiveResponse

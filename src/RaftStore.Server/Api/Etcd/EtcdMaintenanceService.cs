@@ -2,6 +2,8 @@ using System.Buffers.Binary;
 using System.IO.Hashing;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;

@@ -1,7 +1,7 @@
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
+using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Reads;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 

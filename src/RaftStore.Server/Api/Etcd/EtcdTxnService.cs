@@ -1,8 +1,8 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Reads;
-using RaftStore.Kv.Transactions;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 

@@ -5,7 +5,7 @@ using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Transactions;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Node;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;

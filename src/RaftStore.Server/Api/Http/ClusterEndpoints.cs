@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;

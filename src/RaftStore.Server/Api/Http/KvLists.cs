@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;
 

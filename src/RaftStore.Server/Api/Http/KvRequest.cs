@@ -102,7 +102,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = n
     {
         if (encodedLength > _key.Length)
         {
-            _key = new byte[Math.Min(encodedLength, KvCommand.MaxKeyBytes)];
+            _key = new byte[Math.Min(encodedLength, HardLimits.MaxKeyBytes)];
         }
 
         return _key;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Api.Http.Leases;
@@ -78,7 +79,7 @@ internal static class KvRequestParser
         }
 
         return new Problem(ProblemType.InvalidKey, decoding == KeyDecoding.Done
-            ? $"{what} is empty. A key has 1 to {KvCommand.MaxKeyBytes} bytes." : $"{what} {Reason(decoding)}");
+            ? $"{what} is empty. A key has 1 to {HardLimits.MaxKeyBytes} bytes." : $"{what} {Reason(decoding)}");
     }
 
     private static Problem? ParseBytes(KvParameters parameter, ReadOnlySpan<char> name, ReadOnlySpan<char> value, bool isBase64, KvRequest into)
@@ -94,7 +95,7 @@ internal static class KvRequestParser
             return TakeKey(keyDecoding, keyLength, $"'{name}'", into);
         }
 
-        byte[] buffer = new byte[Math.Min(value.Length, KvCommand.MaxKeyBytes)];
+        byte[] buffer = new byte[Math.Min(value.Length, HardLimits.MaxKeyBytes)];
         KeyDecoding decoding = Decode(value, isBase64, buffer, out int length);
         if (decoding != KeyDecoding.Done)
         {
@@ -223,7 +224,7 @@ internal static class KvRequestParser
     {
         KeyDecoding.BadPercent => "has a % without two hexadecimal digits after it. Write a percent sign as %25.",
         KeyDecoding.BadBase64 => "is not base64url: use letters, digits, - and _ (not + and /), with or without = at the end.",
-        _ => $"is longer than {KvCommand.MaxKeyBytes} bytes.",
+        _ => $"is longer than {HardLimits.MaxKeyBytes} bytes.",
     };
 
     private static Problem Invalid(string detail) => new(ProblemType.InvalidParameter, detail);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
 using RaftStore.Server.Service;

@@ -1,5 +1,4 @@
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Service;

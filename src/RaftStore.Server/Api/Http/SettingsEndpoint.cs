@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Server.Service;
 
 namespace RaftStore.Server.Api.Http;

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
 
@@ -150,6 +149,6 @@ internal sealed class AuthBody
             _ => null,
         };
         permission = new KeyPermission(keys.GetValueOrDefault(), (KeyAccess)Math.Max(0, access));
-        return keys is { IsEmpty: false } && access > 0 && bounds.Values.All(bytes => bytes.Length <= KvCommand.MaxKeyBytes);
+        return keys is { IsEmpty: false } && access > 0 && bounds.Values.All(bytes => bytes.Length <= HardLimits.MaxKeyBytes);
     }
 }

@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Text.Unicode;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;
@@ -180,7 +181,7 @@ internal sealed class LeaseEndpoints(StoreService store, BodyReader bodies, Comm
 
         if (query.WantsKeys)
         {
-            lease.DemandKeys(view);
+            view.Demand(lease);
         }
 
         PipeWriter writer = Begin(context.Response, view);

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;

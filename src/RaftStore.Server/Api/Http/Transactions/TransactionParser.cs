@@ -3,8 +3,8 @@ using System.Text;
 using System.Text.Json;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
-using RaftStore.Kv.Transactions;
 using RaftStore.Server.Api.Http.Leases;
 using RaftStore.Server.Service;
 using RaftStore.Server.Settings;
@@ -53,9 +53,9 @@ internal sealed class TransactionParser(bool isUtf8)
         {
             foreach (JsonElement element in Elements(member))
             {
-                if (++_count > KvTransaction.MaxPlainTotal)
+                if (++_count > HardLimits.MaxPlainOperations)
                 {
-                    throw new TransactionFormatException($"A transaction may have {KvTransaction.MaxPlainTotal} comparisons and operations in all.");
+                    throw new TransactionFormatException($"A transaction may have {HardLimits.MaxPlainOperations} comparisons and operations in all.");
                 }
 
                 switch (member.Name)

@@ -1,4 +1,4 @@
-using RaftStore.Kv.Transactions;
+using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

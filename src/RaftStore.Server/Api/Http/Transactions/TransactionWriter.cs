@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 
 namespace RaftStore.Server.Api.Http.Transactions;

@@ -1,0 +1,130 @@
+using System.Runtime.InteropServices;
+
+namespace RaftStore.Kv.Commands.Transactions;
+
+/// <summary>The keys that operations of a transaction change. In a plain transaction, no key is put twice, or put and deleted. Two deletes may
+/// overlap, and so may the two branches of a transaction, because only one of them is carried out.</summary>
+internal sealed class ChangedKeys(int expectedPuts)
+{
+    private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = new(expectedPuts);
+    private readonly List<(KeyRange Range, Branch Branch)> _deletes = [];
+
+    /// <summary>Returns what is wrong, or null. O(n log n), unless many operations name the same key.</summary>
+    internal static string? Check(TransactionPlan plan)
+    {
+        ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
+        keys.Add(plan, parent: null);
+        return keys.FindConflict() is { } key
+            ? FormattableString.Invariant($"a transaction changes the key '{System.Text.Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, 100)])}' twice")
+            : null;
+    }
+
+    /// <summary>The usual case, which needs no sorting.</summary>
+    private static bool HaveDistinctHashes(ReadOnlySpan<(ReadOnlyMemory<byte> Key, Branch Branch)> puts)
+    {
+        Span<ulong> hashes = stackalloc ulong[puts.Length];
+        for (int i = 0; i < puts.Length; i++)
+        {
+            hashes[i] = unchecked((ulong)Hash128.Of(puts[i].Key.Span));
+            if (hashes[..i].Contains(hashes[i]))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private void Add(TransactionPlan plan, Branch? parent)
+    {
+        Add(plan.Success, new Branch(plan, parent));
+        Add(plan.Failure, new Branch(plan, parent));
+    }
+
+    private void Add(PlannedOperation[] operations, Branch branch)
+    {
+        foreach ((ReadOnlyMemory<byte> command, TransactionPlan? nested) in operations)
+        {
+            if (nested is not null)
+            {
+                Add(nested, branch);
+            }
+            else if (CommandLayout.TryRead(command.Span, out PutCommand put))
+            {
+                _puts.Add((command[^(put.Key.Length + put.Value.Length)..^put.Value.Length], branch));
+            }
+            else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
+            {
+                _deletes.Add((KeyRange.Only(delete.Key.ToArray()), branch));
+            }
+            else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange))
+            {
+                _deletes.Add((deleteRange.Range, branch));
+            }
+        }
+    }
+
+    private ReadOnlyMemory<byte>? FindConflict()
+    {
+        Span<(ReadOnlyMemory<byte> Key, Branch Branch)> puts = CollectionsMarshal.AsSpan(_puts);
+        if (_deletes.Count == 0 && HaveDistinctHashes(puts))
+        {
+            return null;
+        }
+
+        puts.Sort(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+        for (int i = 0; i < puts.Length; i++)
+        {
+            for (int other = i + 1; other < puts.Length && puts[other].Key.Span.SequenceEqual(puts[i].Key.Span); other++)
+            {
+                if (!puts[i].Branch.Excludes(puts[other].Branch))
+                {
+                    return puts[i].Key;
+                }
+            }
+        }
+
+        foreach ((KeyRange range, Branch branch) in _deletes)
+        {
+            for (int i = ~puts.BinarySearch(new RangeStart(range)); i < puts.Length && range.Contains(puts[i].Key.Span); i++)
+            {
+                if (!branch.Excludes(puts[i].Branch))
+                {
+                    return puts[i].Key;
+                }
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Sorts after all keys before a range, and before all others.</summary>
+    private readonly struct RangeStart(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, Branch Branch)>
+    {
+        public int CompareTo((ReadOnlyMemory<byte> Key, Branch Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
+    }
+
+    /// <summary>One of the two branches of a transaction.</summary>
+    private sealed class Branch(TransactionPlan plan, Branch? parent)
+    {
+        private TransactionPlan Plan => plan;
+
+        private Branch? Parent => parent;
+
+        private int Depth { get; } = (parent?.Depth ?? 0) + 1;
+
+        /// <summary>True if at most one of the two is carried out.</summary>
+        internal bool Excludes(Branch other)
+        {
+            for (Branch own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))
+            {
+                if (ReferenceEquals(own.Plan, other.Plan))
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
+    }
+}

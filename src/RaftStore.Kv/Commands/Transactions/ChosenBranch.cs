@@ -1,0 +1,71 @@
+using System.Collections;
+using System.Runtime.CompilerServices;
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Kv.Commands.Transactions;
+
+/// <summary>The branch of a transaction that is carried out. All comparisons, including those of nested transactions, see the state before it.</summary>
+internal sealed class ChosenBranch(TransactionPlan plan)
+{
+    private const int MinPrefetched = 8;
+
+    /// <summary>The number of the first comparison that does not hold, counted from 0; -1 if all hold.</summary>
+    internal int FailedCompare { get; private set; } = -1;
+
+    /// <summary>What that comparison saw; null if there is no such key.</summary>
+    internal KvItem? Seen { get; private set; }
+
+    /// <summary>What that item takes in a result, in bytes.</summary>
+    internal long SeenBytes { get; private set; }
+
+    /// <summary>The commands to carry out, each with the branch if it is a nested transaction.</summary>
+    internal (ReadOnlyMemory<byte> Command, ChosenBranch? Nested)[] Operations { get; private set; } = [];
+
+    /// <summary>After <see cref="Prefetch"/>: for each operation, the leaf of its key if it is a put. Null for a short branch.</summary>
+    internal IndexNode[]? LikelyLeaves { get; private set; }
+
+    /// <summary>Looks up the keys of all puts together. Only the writer's thread may call it.</summary>
+    internal void Prefetch(VersionStore store) => LikelyLeaves = Operations.Length < MinPrefetched ? null
+        : store.Index.FindLeaves(Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command)));
+
+    /// <summary>Compares while it is enumerated. It pauses between batches of the keys of a range.</summary>
+    /// <param name="maxSeenBytes">Counts down what <see cref="Seen"/> holds here and in nested branches. Below 0, nothing more is copied, and the transaction
+    /// must be refused.</param>
+    internal IEnumerable Choose(VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)
+    {
+        for (int i = 0; i < plan.Compares.Length && FailedCompare < 0; i++)
+        {
+            KvCompare compare = plan.Compares[i];
+            (bool isEmpty, bool holds) = (true, true);
+            ItemVisitor check = (in KvItemSpan item) =>
+            {
+                (isEmpty, holds) = (false, compare.Holds(item));
+                SeenBytes = holds ? 0 : KvResult.ItemBytes + item.Length;
+                Seen = !holds && (maxSeenBytes.Value -= SeenBytes) >= 0 ? item.ToItem() : null;
+                return holds;
+            };
+
+            RangeScan scan = new(store, compare.Range ?? KeyRange.Only(compare.Key), asOf);
+            while (scan.VisitBatch(check, RangeScan.KeysPerStep) && !scan.IsOver)
+            {
+                yield return null;
+            }
+
+            FailedCompare = (isEmpty ? compare.Holds(default(KvItemSpan)) : holds) ? -1 : i;
+        }
+
+        Operations = Array.ConvertAll(FailedCompare < 0 ? plan.Success : plan.Failure,
+            operation => (operation.Command, operation.Nested is { } nested ? new ChosenBranch(nested) : null));
+        foreach ((_, ChosenBranch? nested) in Array.FindAll(Operations, operation => operation.Nested is not null))
+        {
+            foreach (object? pause in nested!.Choose(store, asOf, maxSeenBytes))
+            {
+                yield return pause;
+            }
+        }
+    }
+
+    /// <summary>The result of the transaction, given those of its operations.</summary>
+    internal KvResult Result(long revision, IReadOnlyList<KvResult> parts)
+        => new(FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed, revision, 0, Math.Max(0, FailedCompare), Seen) { Parts = parts };
+}

@@ -1,0 +1,84 @@
+using System.Buffers.Binary;
+
+namespace RaftStore.Kv.Commands.Transactions;
+
+/// <summary>The operations of one branch of a transaction, in order. Each sees what those before it wrote.</summary>
+public sealed class KvOperations
+{
+    private readonly List<ReadOnlyMemory<byte>> _commands = [];
+
+    /// <summary>The number of operations.</summary>
+    public int Count => _commands.Count;
+
+    /// <summary>False if a key is empty or too long. Such an operation is not added.</summary>
+    public bool HasValidKeys { get; private set; } = true;
+
+    /// <summary>The length of the longest value, in bytes.</summary>
+    public int ValueBytes { get; private set; }
+
+    /// <summary>True if no operation can change anything.</summary>
+    public bool OnlyReads { get; private set; } = true;
+
+    /// <summary>The length of <see cref="Write"/>.</summary>
+    internal int EncodedBytes => _commands.Sum(command => sizeof(int) + command.Length);
+
+    /// <summary>Adds a put; its condition must be <see cref="KvCondition.None"/>.</summary>
+    public void Put(PutCommand put) => Change(put);
+
+    /// <summary>Adds a delete; its condition must be <see cref="KvCondition.None"/>.</summary>
+    public void Delete(DeleteCommand delete) => Change(delete);
+
+    /// <summary>Adds a range delete.</summary>
+    public void Delete(DeleteRangeCommand delete) => Change(delete);
+
+    /// <summary>Adds a read. A range of one key is <see cref="KeyRange.Only"/>.</summary>
+    public void Read(RangeQuery query)
+    {
+        if (query.Range.Start.Length <= HardLimits.MaxKeyBytes && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1)
+        {
+            _commands.Add(RangeQueryCodec.Encode(query));
+        }
+        else
+        {
+            HasValidKeys = false;
+        }
+    }
+
+    /// <summary>Adds a nested transaction.</summary>
+    public void Transact(KvTransaction transaction)
+    {
+        OnlyReads &= transaction.OnlyReads;
+        Add(transaction);
+    }
+
+    /// <summary>Encodes the operations at the start of a span.</summary>
+    internal void Write(Span<byte> target)
+    {
+        foreach (ReadOnlyMemory<byte> command in _commands)
+        {
+            BinaryPrimitives.WriteInt32LittleEndian(target, command.Length);
+            command.Span.CopyTo(target[sizeof(int)..]);
+            target = target[(sizeof(int) + command.Length)..];
+        }
+    }
+
+    private void Change<TCommand>(TCommand command)
+        where TCommand : IKvCommand, allows ref struct
+    {
+        OnlyReads = false;
+        Add(command);
+    }
+
+    private void Add<TCommand>(TCommand command)
+        where TCommand : IKvCommand, allows ref struct
+    {
+        ValueBytes = Math.Max(ValueBytes, command.ValueBytes);
+        if (!command.HasValidKeys || command.ValueBytes > HardLimits.MaxValueBytes)
+        {
+            HasValidKeys &= command.HasValidKeys;
+            return;
+        }
+
+        _commands.Add(command.Encode());
+    }
+}

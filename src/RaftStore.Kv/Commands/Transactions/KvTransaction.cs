@@ -1,0 +1,64 @@
+using System.Buffers.Binary;
+
+namespace RaftStore.Kv.Commands.Transactions;
+
+/// <summary>Comparisons, and two lists of operations: one is carried out if all comparisons hold, the other if not. Everything happens in one revision, or
+/// nothing does.</summary>
+/// <remarks>Layout of the command, of kind 7:
+/// <code>
+///  0  kind 7, format 1, 0, 0
+///  4  u32  comparisons
+///  8  u32  operations if all hold
+/// 12  u32  operations if not
+/// 16  each comparison, see <see cref="KvCompare"/>
+///     each operation: u32 length, then a put or a delete without a condition, a range delete, a read, or a transaction
+/// </code>
+/// </remarks>
+/// <param name="compares">All of them, including those of nested transactions, see the state before the transaction.</param>
+/// <param name="success">Carried out if all comparisons hold, or if there are none.</param>
+/// <param name="failure">Carried out if one does not hold.</param>
+public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand
+{
+    /// <summary>The most comparisons, and the most operations in each branch. As in etcd, a nested transaction may have what its parent leaves.</summary>
+    public const int MaxOperations = 128;
+
+    internal const byte Kind = 7;
+
+    internal const int HeaderBytes = 16;
+
+    /// <inheritdoc/>
+    public bool HasValidKeys => success.HasValidKeys && failure.HasValidKeys && compares.All(
+        compare => (KvCommand.IsKeyLength(compare.Key.Length) || (compare.Range is not null && compare.Key.IsEmpty))
+            && (compare.Range?.End?.Length ?? 0) <= HardLimits.MaxKeyBytes);
+
+    /// <inheritdoc/>
+    public int ValueBytes => Math.Max(success.ValueBytes, failure.ValueBytes);
+
+    /// <summary>True if no branch can change anything. Then the transaction can be answered by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
+    public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
+
+    /// <summary>Checks that it is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. Our own API takes no others, nor did
+    /// the rules before version 4.</summary>
+    /// <returns>What is wrong with it, or null.</returns>
+    public string? Check() => TransactionPlan.Read(Encode(), out TransactionPlan plan) ?? plan.CheckPlain();
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Encode()
+    {
+        byte[] command = new byte[HeaderBytes + compares.Sum(compare => compare.EncodedBytes) + success.EncodedBytes + failure.EncodedBytes];
+        CommandLayout.WriteStart(command, Kind);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), compares.Count);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), success.Count);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(12), failure.Count);
+        Span<byte> rest = command.AsSpan(HeaderBytes);
+        foreach (KvCompare compare in compares)
+        {
+            compare.Write(rest);
+            rest = rest[compare.EncodedBytes..];
+        }
+
+        success.Write(rest);
+        failure.Write(rest[success.EncodedBytes..]);
+        return command;
+    }
+}

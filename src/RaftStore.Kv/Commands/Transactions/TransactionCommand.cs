@@ -1,0 +1,116 @@
+using System.Buffers;
+using System.Collections;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv.Commands.Transactions;
+
+/// <summary>Carries out a <see cref="KvTransaction"/>.</summary>
+internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
+{
+    private const int MaxBorrowedBytes = 64 << 10;
+
+    private readonly TransactionPlan _plan;
+
+    private TransactionCommand(TransactionPlan plan) => _plan = plan;
+
+    /// <inheritdoc cref="TransactionPlan.NeedsV4"/>
+    internal bool NeedsV4 => _plan.NeedsV4;
+
+    static byte ICommand<TransactionCommand>.Kind => KvTransaction.Kind;
+
+    static bool ICommand<TransactionCommand>.MayGrow(ReadOnlySpan<byte> bytes)
+        => Inspect(bytes, static (error, plan) => error is not null || plan.MayGrow);
+
+    static string? ICommand<TransactionCommand>.Check(ReadOnlySpan<byte> bytes) => Inspect(bytes, static (error, _) => error);
+
+    static bool ICommand<TransactionCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
+
+    static string? ICommand<TransactionCommand>.Read(ReadOnlySpan<byte> bytes, out TransactionCommand command)
+    {
+        string? error = TransactionPlan.Read(bytes.ToArray(), out TransactionPlan plan);
+        command = new TransactionCommand(plan);
+        return error;
+    }
+
+    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions rights, KvState? state) => _plan.IsAllowed(rights, state);
+
+    KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
+    {
+        // No node proposes this. But it can be decoded, and must not stop the store.
+        if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
+        {
+            return entry.Unchanged(KvStatus.RangeTooLarge);
+        }
+
+        entry.GoOnWith(CheckAndCarryOut(_plan, entry));
+        return entry.Result;
+    }
+
+    /// <summary>Decodes a transaction in a borrowed buffer, which the result must not refer to.</summary>
+    private static T Inspect<T>(ReadOnlySpan<byte> bytes, Func<string?, TransactionPlan, T> inspect)
+    {
+        // The shared pool would keep a long buffer for each thread and core.
+        byte[]? borrowed = bytes.Length <= MaxBorrowedBytes ? ArrayPool<byte>.Shared.Rent(bytes.Length) : null;
+        Memory<byte> copy = (borrowed ?? new byte[bytes.Length]).AsMemory(0, bytes.Length);
+        bytes.CopyTo(copy.Span);
+        T result = inspect(TransactionPlan.Read(copy, out TransactionPlan plan), plan);
+        if (borrowed is not null)
+        {
+            ArrayPool<byte>.Shared.Return(borrowed);
+        }
+
+        return result;
+    }
+
+    private static IEnumerator CheckAndCarryOut(TransactionPlan plan, AppliedEntry entry)
+    {
+        KvState state = entry.State;
+        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionLimits(state.CompactedRevision, state.Revision), state);
+        ChosenBranch chosen = new(plan);
+        foreach (object? pause in cost.Check(plan, chosen))
+        {
+            state.Steps++;
+            yield return pause;
+        }
+
+        KvStatus status = cost.Status;
+        if (status != KvStatus.Done)
+        {
+            entry.Result = entry.Unchanged(status);
+            yield break;
+        }
+
+        (entry.HasCheckedQuota, entry.Inline) = (true, cost.Inline);
+        state.SortEvents();
+        entry.GoOnWith(CarryOut(chosen, entry));
+        yield return null;
+    }
+
+    private static IEnumerator CarryOut(ChosenBranch branch, AppliedEntry entry)
+    {
+        List<KvResult> parts = new(branch.Operations.Length);
+        for (int i = 0; i < branch.Operations.Length; i++)
+        {
+            (ReadOnlyMemory<byte> command, ChosenBranch? nested) = branch.Operations[i];
+            entry.LikelyLeaf = branch.LikelyLeaves?[i];
+            if (nested is not null)
+            {
+                entry.GoOnWith(CarryOut(nested, entry));
+                yield return null;
+                parts.Add(entry.Result);
+                continue;
+            }
+
+            KvResult part = CommandList.Find(command.Span)!.Apply(command.Span, entry);
+            KvInvariant.Check(part.Status == KvStatus.Done, "an operation was refused in the middle of a transaction");
+            parts.Add(part);
+
+            // A range delete leaves its work to this pause.
+            yield return null;
+        }
+
+        entry.Result = branch.Result(entry.State.Revision, parts);
+    }
+}

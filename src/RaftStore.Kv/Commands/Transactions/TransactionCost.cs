@@ -1,0 +1,227 @@
+using System.Collections;
+using System.Runtime.CompilerServices;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Commands.Transactions;
+
+/// <summary>Chooses a transaction's branch, and adds up what it would write, delete and return. Everything is checked against the limits before anything
+/// changes.</summary>
+/// <param name="store">The keys.</param>
+/// <param name="asOf">The state before the transaction.</param>
+/// <param name="limits">The limits in force.</param>
+/// <param name="readable">The revisions that can be read.</param>
+/// <param name="state">The state that it changes; null for a transaction that only reads, outside the log.</param>
+internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionLimits readable, KvState? state = null)
+{
+    /// <summary>One entry may write this much, or a sixteenth of the quota. What it replaces stays in memory until the entry is over.</summary>
+    private const long MaxPutBytes = 32 << 20;
+
+    /// <summary>A deferred read takes at most this much more in a result than in the command.</summary>
+    private const int DeferredBytes = 64;
+
+    private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
+
+    /// <summary>Before rules version 3, the result holds all items, so their size must be known in advance.</summary>
+    private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
+
+    /// <summary>The keys to put so far, each with the size of its item in a result. Only if ranges are limited.</summary>
+    private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
+
+    /// <summary>The keys to delete so far.</summary>
+    private readonly List<KeyRange> _deletes = [];
+
+    /// <summary>The lease of each key that gets another one.</summary>
+    private readonly List<long> _leased = [];
+
+    /// <summary>Keys of ranges to compare, to delete and to return. Operations on one key do not count.</summary>
+    private long _rangeKeys;
+    private long _resultBytes;
+    private long _putBytes;
+    private long _growthBytes;
+    private int _moreLeases;
+    private int _operations;
+    private bool _needsOldVersions;
+
+    /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
+    internal KvStatus Status { get; private set; }
+
+    /// <summary>After <see cref="Check"/>: how much of its ranges the result may hold.</summary>
+    internal InlineBudget Inline => _measuresRanges
+        ? InlineBudget.Unlimited : InlineBudget.Default with { Bytes = Math.Min(InlineBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
+
+    private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
+
+    /// <summary>Does the work while it is enumerated, with pauses.</summary>
+    /// <param name="chosen">A new branch of the plan.</param>
+    internal IEnumerable Check(TransactionPlan plan, ChosenBranch chosen)
+    {
+        if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.MaxRangeKeys || plan.Total > Math.Max(HardLimits.MaxPlainOperations, limits.MaxRangeKeys)))
+        {
+            Status = KvStatus.RangeTooLarge;
+            yield break;
+        }
+
+        foreach (object? pause in chosen.Choose(store, asOf, new StrongBox<long>(HardLimits.MaxResultBytes)))
+        {
+            yield return pause;
+        }
+
+        Status = Add(chosen) is not KvStatus.Done and var refusal ? refusal
+            : _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder)) ? KvStatus.KeyNotFound : CheckWrites();
+    }
+
+    private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
+
+    private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
+        + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
+
+    /// <summary>True if a put keeps the key's value or lease, or names the lease that ends with the key's version.</summary>
+    private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == PutLeaseKind.Kept
+        || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsOfOneKey: true });
+
+    /// <summary>True if an operation changes a key whose old version a later put needs. Puts are checked against the state before the transaction.</summary>
+    /// <param name="needed">The keys of such puts after this branch. It gets those of the branch.</param>
+    private bool ChangesNeededKey(ChosenBranch branch, SortedSet<byte[]> needed)
+    {
+        foreach ((ReadOnlyMemory<byte> command, ChosenBranch? nested) in Enumerable.Reverse(branch.Operations))
+        {
+            bool isPut = CommandLayout.TryRead(command.Span, out PutCommand put);
+            if (nested is not null ? ChangesNeededKey(nested, needed)
+                : isPut ? needed.Contains(put.Key.ToArray())
+                : CommandLayout.TryRead(command.Span, out DeleteCommand delete) ? needed.Contains(delete.Key.ToArray())
+                : CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range))
+            {
+                return true;
+            }
+
+            if (isPut && NeedsOldVersion(put))
+            {
+                needed.Add(put.Key.ToArray());
+            }
+        }
+
+        return false;
+
+        bool Overlaps(KeyRange range) => needed.Max is { } last && range.Start.Span.SequenceCompareTo(last) <= 0
+            && range.Contains(needed.GetViewBetween(range.Start.ToArray(), last).Min);
+    }
+
+    private KvStatus CheckWrites()
+    {
+        if (state is null || _putBytes == 0)
+        {
+            return KvStatus.Done;
+        }
+
+        return !state.HasCapacityFor(_putBytes, _growthBytes) ? KvStatus.QuotaReached
+            : !state.Leases.Allow(limits, state.Account, _moreLeases) ? KvStatus.TooManyLeases
+            : !_measuresRanges && _putBytes > Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16) ? KvStatus.RangeTooLarge
+            : KvStatus.Done;
+    }
+
+    private KvStatus Add(ChosenBranch branch)
+    {
+        _resultBytes += branch.SeenBytes;
+        if (state is not null)
+        {
+            branch.Prefetch(store);
+        }
+
+        for (int i = 0; i < branch.Operations.Length; i++)
+        {
+            (ReadOnlyMemory<byte> command, ChosenBranch? nested) = branch.Operations[i];
+            _resultBytes += ++_operations > HardLimits.MaxPlainOperations ? KvResult.HeaderBytes : 0;
+            KvStatus status = nested is not null ? Add(nested) : Add(command.Span, branch.LikelyLeaves?[i]);
+            if (status != KvStatus.Done)
+            {
+                return status;
+            }
+        }
+
+        return _rangeKeys > limits.MaxRangeKeys || _resultBytes > HardLimits.MaxResultBytes ? KvStatus.RangeTooLarge : KvStatus.Done;
+    }
+
+    private KvStatus Add(ReadOnlySpan<byte> command, IndexNode? likelyLeaf)
+    {
+        if (CommandLayout.TryRead(command, out PutCommand put))
+        {
+            return AddPut(put, store.Find(put.Key, likelyLeaf), state!);
+        }
+
+        if (CommandLayout.TryRead(command, out DeleteCommand delete))
+        {
+            _deletes.Add(KeyRange.Only(delete.Key.ToArray()));
+            _resultBytes += delete.WantsPrevious ? BytesOf(store.Find(delete.Key).Live) : 0;
+            return KvStatus.Done;
+        }
+
+        _resultBytes += _measuresRanges ? 0 : command.Length + DeferredBytes;
+        if (CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange))
+        {
+            _deletes.Add(deleteRange.Range);
+            _rangeKeys += CountsKeys ? store.Count(deleteRange.Range, asOf) : 0;
+            _resultBytes += _measuresRanges && deleteRange.WantsPrevious ? Measure(new RangeQuery(deleteRange.Range) { Limit = HardLimits.MaxRangeKeys }) : 0;
+        }
+
+        return CommandLayout.TryRead(command, out ReadRangeCommand read) ? AddRead(read.Query) : KvStatus.Done;
+    }
+
+    private KvStatus AddPut(in PutCommand put, in VersionedKey was, KvState changed)
+    {
+        _needsOldVersions |= NeedsOldVersion(put);
+        _putBytes += put.StoredBytes(was);
+        _growthBytes += put.GrowthBytes(was);
+        _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;
+        _moreLeases += put.Lease.More(changed.Leases, changed.Account, was);
+        if (CountsKeys)
+        {
+            _puts.Add((put.Key.ToArray(), KvResult.ItemBytes + put.Key.Length + put.ValueFor(was).Length));
+        }
+
+        KvStatus status = put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes ? KvStatus.TooLarge : put.Check(changed, was);
+        if (status != KvStatus.Done || !_measuresRanges || !put.Lease.IsMove(was))
+        {
+            return status;
+        }
+
+        // Several puts may share a lease, which must have room for all their keys.
+        long id = put.Lease.Number;
+        _leased.Add(id);
+        return changed.Leases.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.MaxKeys ? KvStatus.LeaseFull : KvStatus.Done;
+    }
+
+    private KvStatus AddRead(in RangeQuery query)
+    {
+        if (query.Revision != 0 && !readable.Allow(query.Revision))
+        {
+            return query.Revision > readable.Max ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted;
+        }
+
+        if (!CountsKeys)
+        {
+            return KvStatus.Done;
+        }
+
+        // A read of the latest revision also sees what the transaction itself has put. One that is not simple looks at every key of its range.
+        KeyRange range = query.Range;
+        List<(byte[] Key, long ResultBytes)> seen = query.Revision == 0 && !query.CountOnly ? _puts.FindAll(put => range.Contains(put.Key)) : [];
+        long limit = query.CountOnly ? 0 : query.Limit == 0 ? long.MaxValue : query.Limit;
+        long count = seen.Count + store.Count(range, query.Revision == 0 || !_measuresRanges ? asOf : ChangeId.EndOf(query.Revision));
+        _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
+        if (_measuresRanges)
+        {
+            // Other keys move up into the limit in place of those that the transaction has changed. Rules version 1 overlooks that, and counts unwanted values.
+            bool isV1 = state!.Rules < RulesVersion.V2;
+            RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
+            _resultBytes += seen.Sum(put => put.ResultBytes)
+                + (_rangeKeys > limits.MaxRangeKeys ? 0 : Measure(isV1 && query.IsSimple ? query with { KeysOnly = false } : query, changed));
+        }
+
+        return KvStatus.Done;
+    }
+
+    private long Measure(in RangeQuery query, RangeSet? except = null)
+        => new RangeCursor(store, query, asOf) { Except = except }.MeasureResult(HardLimits.MaxResultBytes);
+}

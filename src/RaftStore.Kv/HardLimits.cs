@@ -1,0 +1,24 @@
+namespace RaftStore.Kv;
+
+/// <summary>The limits of the formats. The cluster's settings (<see cref="KvLimits"/>) can lower them, but not raise them.</summary>
+public static class HardLimits
+{
+    /// <summary>The longest key, in bytes.</summary>
+    public const int MaxKeyBytes = 64 << 10;
+
+    /// <summary>The longest key before rules version 4, in bytes.</summary>
+    internal const int MaxKeyBytesBeforeV4 = 4096;
+
+    /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
+    public const int MaxValueBytes = 16 << 20;
+
+    /// <summary>The most keys of one range delete, transaction or lease before rules version 3.</summary>
+    public const int MaxRangeKeys = 10_000;
+
+    /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that
+    /// another node waits for must fit into one frame, with room for the results of <see cref="MaxPlainOperations"/> operations.</summary>
+    public const int MaxResultBytes = MaxValueBytes + (16 << 10);
+
+    /// <summary>Maximum number of comparisons and operations in a plain transaction, over all branches.</summary>
+    public const int MaxPlainOperations = 512;
+}

@@ -1,0 +1,22 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+#pragma warning disable RS0030 // Nothing of System.IO may be used here; this namespace below it hashes bytes in memory.
+
+namespace RaftStore.Kv;
+
+/// <summary>XxHash128, the same on every machine. It detects states that differ by accident, but not collisions that somebody constructs on purpose.</summary>
+internal static class Hash128
+{
+    internal static UInt128 Of(ReadOnlySpan<byte> bytes) => XxHash128.HashToUInt128(bytes);
+
+    internal static UInt128 Of(ReadOnlySpan<ulong> numbers)
+    {
+        Span<byte> bytes = stackalloc byte[numbers.Length * sizeof(ulong)];
+        for (int i = 0; i < numbers.Length; i++)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(bytes[(i * sizeof(ulong))..], numbers[i]);
+        }
+
+        return Of(bytes);
+    }
+}

@@ -1,0 +1,357 @@
+using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Kv;
+
+/// <summary>How a command ended.</summary>
+public enum KvStatus : byte
+{
+    /// <summary>It was carried out.</summary>
+    Done = 0,
+
+    /// <summary>Its condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is what the key holds.</summary>
+    ConditionFailed = 1,
+
+    /// <summary>It touches more than <see cref="KvLimits.MaxRangeKeys"/> keys, or needs too much memory at once; nothing changed.</summary>
+    RangeTooLarge = 2,
+
+    /// <summary>The store's quota is reached; nothing changed.</summary>
+    QuotaReached = 3,
+
+    /// <summary>The key or the value is longer than the cluster settings allow; nothing changed.</summary>
+    TooLarge = 4,
+
+    /// <summary>The revision to read is compacted; or the one to compact already is, or is the oldest readable one. Nothing changed.</summary>
+    AlreadyCompacted = 5,
+
+    /// <summary>The store has not reached the revision to read or to compact yet; nothing changed.</summary>
+    FutureRevision = 6,
+
+    /// <summary>For a transaction: a comparison did not hold, so its other branch was carried out. <see cref="KvResult.Deleted"/> is the comparison's
+    /// number, counted from 0, and <see cref="KvResult.Previous"/> the item that it saw.</summary>
+    ComparisonFailed = 7,
+
+    /// <summary>There is no such lease, or it was made for a different key; nothing changed.</summary>
+    LeaseNotFound = 8,
+
+    /// <summary>The lease already exists; nothing changed.</summary>
+    LeaseExists = 9,
+
+    /// <summary>The lease already has <see cref="Tables.KvLease.MaxKeys"/> keys; nothing changed.</summary>
+    LeaseFull = 10,
+
+    /// <summary>Somebody else holds the lock; nothing changed. <see cref="KvResult.Previous"/> describes the holder: its value is the owner.</summary>
+    LockHeld = 11,
+
+    /// <summary>The token is not that of the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if there is one.</summary>
+    FenceFailed = 12,
+
+    /// <summary>Another command had the same idempotency key; nothing changed.</summary>
+    KeyReused = 13,
+
+    /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
+    TooManyKeys = 14,
+
+    /// <summary>The idempotency key's session has ended, or the key is settled, so nobody knows any more whether the command was carried out before; nothing
+    /// changed.</summary>
+    SessionExpired = 15,
+
+    /// <summary>The put was to keep the value or the lease of a key that does not exist; nothing changed.</summary>
+    KeyNotFound = 16,
+
+    /// <summary>The command was carried out, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if it was a
+    /// transaction whose comparison failed.</summary>
+    ResultForgotten = 17,
+
+    /// <summary>Whoever asked for it may not do that; nothing changed, and nothing was looked up.</summary>
+    Forbidden = 18,
+
+    /// <summary>Nobody with a name asked for it, but the cluster checks who may do what; nothing changed.</summary>
+    Unauthenticated = 19,
+
+    /// <summary>Whoever asked for it has as many leases as a client may have; nothing changed.</summary>
+    TooManyLeases = 20,
+}
+
+/// <summary>What the holder of a lease must know.</summary>
+/// <param name="Id">The lease's id.</param>
+/// <param name="TtlMs">Its time to live in milliseconds.</param>
+public readonly record struct LeaseTerms(long Id, long TtlMs);
+
+/// <summary>The result of a command, for its proposer.</summary>
+/// <param name="Status">How it ended.</param>
+/// <param name="Revision">The store's revision after it.</param>
+/// <param name="Version">For a put: the key's new version.</param>
+/// <param name="Deleted">For a delete: how many keys it removed.</param>
+/// <param name="Previous">The item that the key held before, if there was one and the command asked for it or its condition failed.</param>
+/// <remarks>
+/// Encoded, little-endian:
+/// <code>
+///  0  u8   format, 1
+///  1  u8   status
+///  2  u8   1 if an item follows, 2 if a deferred read follows, else 0
+///  3  u8   1 if a lease follows, else 0
+///  4  u32  parts
+///  8  i64  revision
+/// 16  i64  version
+/// 24  i64  deleted
+/// 32  the lease, if there is one: i64 id, i64 time to live in milliseconds
+///     the item, if there is one:
+///        0  u32  bytes of the key, at least 1
+///        4  u32  bytes of the value
+///        8  i64  create revision
+///       16  i64  mod revision
+///       24  i64  version
+///       32  i64  lease
+///       40  the key, and right after it the value
+///     the deferred read, if there is one: i32 last ordinal, i32 length, and a read command
+///     each part, as a result of its own
+/// </code>
+/// </remarks>
+public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
+{
+    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. A longer one is not forwarded.</summary>
+    public const int MaxBytes = HardLimits.MaxResultBytes + ((HardLimits.MaxPlainOperations + 1) * HeaderBytes);
+
+    /// <summary>How deeply parts may be nested: 128 transactions, a read in the last one, and its items.</summary>
+    internal const int MaxDepth = 130;
+
+    /// <summary>Bytes that a result with an item takes in addition to the key and the value.</summary>
+    internal const int ItemBytes = HeaderBytes + ItemHeaderBytes;
+
+    /// <summary>Bytes of a result without an item, a lease or parts.</summary>
+    internal const int HeaderBytes = 32;
+
+    private const byte Format = 1;
+    private const int ItemHeaderBytes = 40;
+    private const int LeaseBytes = 16;
+    private const int DeferredHeaderBytes = 8;
+
+    // Boxed, because results are copied often and few have one.
+    private readonly StrongBox<RangeQuery>? _deferred;
+
+    /// <summary>The result of each operation of a command, in order; empty if the command is a single operation.</summary>
+    public IReadOnlyList<KvResult> Parts { get => field ?? []; init; }
+
+    /// <summary>For a range that was too large or too old to read while applying: the query that gives its items, through
+    /// <see cref="Reads.KvReader.Read(RangeQuery)"/> on any node that has applied the entry. There are no <see cref="Parts"/> then.</summary>
+    public RangeQuery? Deferred { get => _deferred?.Value; init => _deferred = value is { } query ? new StrongBox<RangeQuery>(query) : null; }
+
+    /// <summary>True if this result or one of its parts has a <see cref="Deferred"/>.</summary>
+    public bool HasDeferred => _deferred is not null || Parts.Any(part => part.HasDeferred);
+
+    /// <summary>For a lease that was granted or renewed.</summary>
+    public LeaseTerms? Lease { get; init; }
+
+    /// <summary>The length of the encoded result in bytes.</summary>
+    public long EncodedBytes
+    {
+        get
+        {
+            long bytes = HeaderBytes + (Lease is null ? 0 : LeaseBytes) + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
+            bytes += _deferred is null ? 0 : DeferredHeaderBytes + RangeQueryCodec.Encode(_deferred.Value).Length;
+            for (int i = 0; i < Parts.Count; i++)
+            {
+                bytes += Parts[i].EncodedBytes;
+            }
+
+            return bytes;
+        }
+    }
+
+    /// <summary>This result if it has at most <paramref name="maxBytes"/> encoded, otherwise a <see cref="KvStatus.ResultForgotten"/>.</summary>
+    public KvResult LimitTo(int maxBytes)
+        => EncodedBytes <= maxBytes ? this : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null);
+
+    /// <summary>Encodes the result for the node that forwarded the command.</summary>
+    /// <exception cref="ArgumentException"><paramref name="target"/> is shorter than <see cref="EncodedBytes"/>.</exception>
+    public void Write(Span<byte> target)
+    {
+        if (target.Length < EncodedBytes)
+        {
+            throw new ArgumentException(FormattableString.Invariant($"A result of {EncodedBytes} bytes does not fit into {target.Length}."), nameof(target));
+        }
+
+        target[0] = Format;
+        target[1] = (byte)Status;
+        target[2] = (byte)(_deferred is not null ? 2 : Previous is not null ? 1 : 0);
+        target[3] = Lease is null ? (byte)0 : (byte)1;
+        BinaryPrimitives.WriteInt32LittleEndian(target[4..], Parts.Count);
+        BinaryPrimitives.WriteInt64LittleEndian(target[8..], Revision);
+        BinaryPrimitives.WriteInt64LittleEndian(target[16..], Version);
+        BinaryPrimitives.WriteInt64LittleEndian(target[24..], Deleted);
+        Span<byte> rest = target[HeaderBytes..];
+        if (Lease is { } lease)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(rest, lease.Id);
+            BinaryPrimitives.WriteInt64LittleEndian(rest[8..], lease.TtlMs);
+            rest = rest[LeaseBytes..];
+        }
+
+        if (Previous is { } item)
+        {
+            WriteItem(rest, item);
+            rest = rest[(ItemHeaderBytes + item.Key.Length + item.Value.Length)..];
+        }
+
+        if (Deferred is { } query)
+        {
+            byte[] read = RangeQueryCodec.Encode(query);
+            BinaryPrimitives.WriteInt32LittleEndian(rest, query.LastOrdinal!.Value);
+            BinaryPrimitives.WriteInt32LittleEndian(rest[4..], read.Length);
+            read.CopyTo(rest[DeferredHeaderBytes..]);
+            rest = rest[(DeferredHeaderBytes + read.Length)..];
+        }
+
+        for (int i = 0; i < Parts.Count; i++)
+        {
+            Parts[i].Write(rest);
+            rest = rest[(int)Parts[i].EncodedBytes..];
+        }
+    }
+
+    /// <summary>Decodes a result; the items' memory is copied.</summary>
+    /// <returns>False if the bytes are not a result.</returns>
+    public static bool TryRead(ReadOnlySpan<byte> source, out KvResult result) => TryRead(ref source, MaxDepth, out result) && source.IsEmpty;
+
+    private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
+    {
+        result = default;
+        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.TooManyLeases || source[2] > 2 || source[3] > 1)
+        {
+            return false;
+        }
+
+        ReadOnlySpan<byte> header = source;
+        source = source[HeaderBytes..];
+        LeaseTerms? lease = null;
+        if (header[3] == 1)
+        {
+            if (source.Length < LeaseBytes)
+            {
+                return false;
+            }
+
+            lease = new LeaseTerms(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
+            source = source[LeaseBytes..];
+        }
+
+        KvItem? previous = null;
+        if (header[2] == 1)
+        {
+            if (!TryReadItem(ref source, out KvItem item))
+            {
+                return false;
+            }
+
+            previous = item;
+        }
+
+        RangeQuery? deferred = null;
+        if (header[2] == 2 && (deferred = ReadDeferred(ref source)) is null)
+        {
+            return false;
+        }
+
+        KvResult read = new(
+            (KvStatus)header[1],
+            Revision: BinaryPrimitives.ReadInt64LittleEndian(header[8..]),
+            Version: BinaryPrimitives.ReadInt64LittleEndian(header[16..]),
+            Deleted: BinaryPrimitives.ReadInt64LittleEndian(header[24..]),
+            previous)
+        {
+            Lease = lease,
+            Deferred = deferred,
+        };
+        uint partCount = BinaryPrimitives.ReadUInt32LittleEndian(header[4..]);
+        if (read is not { Revision: >= 0, Version: >= 0, Deleted: >= 0 } || !TryReadParts(ref source, partCount, depthLeft, out KvResult[]? parts))
+        {
+            return false;
+        }
+
+        result = parts is null ? read : read with { Parts = parts };
+        return true;
+    }
+
+    private static RangeQuery? ReadDeferred(ref ReadOnlySpan<byte> source)
+    {
+        int length = source.Length < DeferredHeaderBytes ? 0 : BinaryPrimitives.ReadInt32LittleEndian(source[4..]);
+        if (length < RangeQueryCodec.MinBytes || length > source.Length - DeferredHeaderBytes
+            || source[DeferredHeaderBytes] != RangeQueryCodec.Kind
+            || RangeQueryCodec.Read(source.Slice(DeferredHeaderBytes, length), out RangeQuery read) is not null
+            || read.Range.Start.Length > HardLimits.MaxKeyBytes || read.Range.End?.Length > HardLimits.MaxKeyBytes + 1)
+        {
+            return null;
+        }
+
+        RangeQuery query = read with { LastOrdinal = BinaryPrimitives.ReadInt32LittleEndian(source) };
+        source = source[(DeferredHeaderBytes + length)..];
+        return query;
+    }
+
+    private static bool TryReadParts(ref ReadOnlySpan<byte> source, uint count, int depthLeft, out KvResult[]? parts)
+    {
+        parts = null;
+        if (count == 0)
+        {
+            return true;
+        }
+
+        if (depthLeft == 0 || count > source.Length / HeaderBytes)
+        {
+            return false;
+        }
+
+        parts = new KvResult[count];
+        for (int i = 0; i < parts.Length; i++)
+        {
+            if (!TryRead(ref source, depthLeft - 1, out parts[i]))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static void WriteItem(Span<byte> target, KvItem item)
+    {
+        BinaryPrimitives.WriteInt32LittleEndian(target, item.Key.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(target[4..], item.Value.Length);
+        BinaryPrimitives.WriteInt64LittleEndian(target[8..], item.CreateRevision);
+        BinaryPrimitives.WriteInt64LittleEndian(target[16..], item.ModRevision);
+        BinaryPrimitives.WriteInt64LittleEndian(target[24..], item.Version);
+        BinaryPrimitives.WriteInt64LittleEndian(target[32..], item.Lease);
+        item.Key.Span.CopyTo(target[ItemHeaderBytes..]);
+        item.Value.Span.CopyTo(target[(ItemHeaderBytes + item.Key.Length)..]);
+    }
+
+    private static bool TryReadItem(ref ReadOnlySpan<byte> source, out KvItem item)
+    {
+        item = default;
+        if (source.Length < ItemHeaderBytes)
+        {
+            return false;
+        }
+
+        // Both lengths are checked against the available bytes before anything is allocated.
+        long keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(source);
+        long valueBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[4..]);
+        ReadOnlySpan<byte> rest = source[ItemHeaderBytes..];
+        if (keyBytes == 0 || keyBytes + valueBytes > rest.Length)
+        {
+            return false;
+        }
+
+        byte[] keyAndValue = rest[..(int)(keyBytes + valueBytes)].ToArray();
+        item = new KvItem(
+            keyAndValue.AsMemory(0, (int)keyBytes),
+            keyAndValue.AsMemory((int)keyBytes),
+            CreateRevision: BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
+            ModRevision: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
+            Version: BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
+            Lease: BinaryPrimitives.ReadInt64LittleEndian(source[32..]));
+        source = rest[keyAndValue.Length..];
+        return item is { CreateRevision: > 0, ModRevision: > 0, Version: > 0 };
+    }
+}

@@ -1,0 +1,83 @@
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Looks at an item in the store's memory. It runs under the store's read lock, so it must be quick, and must not read the store itself.</summary>
+/// <returns>False to stop before this item.</returns>
+public delegate bool ItemVisitor(in KvItemSpan item);
+
+/// <summary>A <see cref="KvItem"/> where it lies in the store's memory. Valid only during the call of an <see cref="ItemVisitor"/>.</summary>
+public readonly ref struct KvItemSpan
+{
+    private readonly ReadOnlySpan<byte> _stored;
+    private readonly int _keyBytes;
+    private readonly bool _isCompressed;
+
+    /// <param name="stored">The key, directly followed by the value or its <see cref="ValueCompression"/>.</param>
+    internal KvItemSpan(ReadOnlySpan<byte> stored, int keyBytes, scoped in VersionStamp stamp, bool isCompressed = false)
+    {
+        _stored = stored;
+        (_keyBytes, _isCompressed, Stamp) = (keyBytes, isCompressed, stamp);
+    }
+
+    /// <summary>The key, directly followed by the value. If the value is compressed, each call allocates.</summary>
+    public ReadOnlySpan<byte> KeyAndValue => _isCompressed ? ToArray() : _stored;
+
+    /// <summary>The key.</summary>
+    public ReadOnlySpan<byte> Key => _stored[.._keyBytes];
+
+    /// <summary>The value; empty after a deletion. If it is compressed, each call allocates; <see cref="CopyValueTo"/> does not.</summary>
+    public ReadOnlySpan<byte> Value => KeyAndValue[_keyBytes..];
+
+    /// <summary>Bytes of the value.</summary>
+    public int ValueLength => _isCompressed ? ValueCompression.LengthOf(_stored[_keyBytes..]) : _stored.Length - _keyBytes;
+
+    /// <summary>Bytes of the key and the value.</summary>
+    public int Length => _keyBytes + ValueLength;
+
+    /// <summary>The revision that created the key; 0 after a deletion.</summary>
+    public long CreateRevision => Stamp.CreateRevision;
+
+    /// <summary>The revision that created this version.</summary>
+    public long ModRevision => Stamp.ModRevision;
+
+    /// <summary>How often the key was written since its creation; 0 after a deletion.</summary>
+    public long Version => Stamp.Version;
+
+    /// <summary>The key's lease, or the one whose expiry deleted it; 0 for none.</summary>
+    public long Lease => Stamp.Lease;
+
+    internal VersionStamp Stamp { get; }
+
+    /// <summary>The same item with an empty value.</summary>
+    public KvItemSpan WithoutValue() => new(Key, _keyBytes, Stamp);
+
+    /// <summary>Copies the item.</summary>
+    public KvItem ToItem() => CopyTo(GC.AllocateUninitializedArray<byte>(Length));
+
+    /// <summary>Copies the item into a buffer of at least <see cref="Length"/> bytes.</summary>
+    public KvItem CopyTo(Memory<byte> buffer)
+    {
+        Key.CopyTo(buffer.Span);
+        CopyValueTo(buffer.Span[_keyBytes..]);
+        return new KvItem(buffer[.._keyBytes], buffer[_keyBytes..Length], CreateRevision, ModRevision, Version, Lease);
+    }
+
+    /// <summary>Copies the value into a buffer of at least <see cref="ValueLength"/> bytes.</summary>
+    public void CopyValueTo(Span<byte> buffer)
+    {
+        if (_isCompressed)
+        {
+            ValueCompression.Decompress(_stored[_keyBytes..], buffer);
+        }
+        else
+        {
+            _stored[_keyBytes..].CopyTo(buffer);
+        }
+    }
+
+    private byte[] ToArray()
+    {
+        byte[] copy = GC.AllocateUninitializedArray<byte>(Length);
+        CopyTo(copy);
+        return copy;
+    }
+}

@@ -1,0 +1,193 @@
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. One thread at a time.</summary>
+/// <remarks>Every method throws <see cref="RevisionCompactedException"/> if versions that it needs are gone.</remarks>
+public sealed class RangeCursor
+{
+    /// <summary>What an item takes in memory while it is sorted, besides its key and value, in bytes.</summary>
+    private const int SortedItemBytes = 128;
+
+    private readonly VersionStore _store;
+    private readonly ChangeId _asOf;
+    private readonly Action? _onProgress;
+    private RangeScan _scan;
+    private List<(byte[] KeyAndValue, int KeyBytes, VersionStamp Stamp)>? _sorted;
+    private int _taken;
+
+    /// <param name="asOf">What to read if the query names no revision.</param>
+    /// <param name="onProgress">Called before each batch of keys; null for the applying thread.</param>
+    internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, Action? onProgress = null)
+    {
+        (_store, Query, _onProgress) = (store, query, onProgress);
+        _asOf = query.Revision == 0 ? asOf : new ChangeId(query.Revision, query.LastOrdinal ?? int.MaxValue);
+        _scan = BeginScan();
+    }
+
+    /// <summary>What it reads.</summary>
+    public RangeQuery Query { get; }
+
+    /// <summary>After the last item: true if <see cref="RangeQuery.Limit"/> left out some.</summary>
+    public bool More { get; private set; }
+
+    /// <summary>Keys to leave out; null for none.</summary>
+    internal RangeSet? Except { get; init; }
+
+    private bool IsSorted => Query.Order != ItemOrder.Key && !Query.CountOnly;
+
+    private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
+
+    /// <summary>Sorting keeps this many items before it drops those beyond the limit.</summary>
+    private long MaxSortedItems => (2L * Limit) + 2;
+
+    /// <summary>How many keys the range has, whatever the query's limits.</summary>
+    public long Count() => _store.Count(Query.Range, _asOf);
+
+    /// <summary>The most memory that reading will keep, in bytes: 0 in the order of keys. For any other order, this reads the range once.</summary>
+    public long MeasureSorting()
+    {
+        if (!IsSorted)
+        {
+            return 0;
+        }
+
+        (long total, long largest) = (0, 0);
+        Scan(BeginScan(), (in KvItemSpan item) =>
+        {
+            long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
+            (total, largest) = (total + bytes, Math.Max(largest, bytes));
+            return true;
+        });
+        return Math.Min(total, largest * MaxSortedItems);
+    }
+
+    /// <summary>Shows the remaining items to a visitor.</summary>
+    /// <returns>True after the last one. False if the visitor declined one; the next call begins with it.</returns>
+    public bool Visit(ItemVisitor visitor)
+    {
+        if (Query.CountOnly || More)
+        {
+            return true;
+        }
+
+        if (!IsSorted)
+        {
+            return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
+        }
+
+        for (_sorted ??= Sort(); _taken < _sorted.Count;)
+        {
+            (byte[] keyAndValue, int keyBytes, VersionStamp stamp) = _sorted[_taken];
+            if (!Offer(new KvItemSpan(keyAndValue, keyBytes, stamp), visitor))
+            {
+                return More;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Goes back to the first item.</summary>
+    public void Reset() => (_scan, _taken, More) = (BeginScan(), 0, false);
+
+    /// <summary>Copies the remaining items while they are enumerated, about 64 KiB at a time.</summary>
+    public IEnumerable<KvItem> Items()
+    {
+        List<KvItem> batch = [];
+        for (bool isOver = false; !isOver; batch.Clear())
+        {
+            long bytes = 0;
+            isOver = Visit((in KvItemSpan item) =>
+            {
+                if (bytes >= 64 << 10)
+                {
+                    return false;
+                }
+
+                bytes += SortedItemBytes + item.Length;
+                batch.Add(item.ToItem());
+                return true;
+            });
+            foreach (KvItem item in batch)
+            {
+                yield return item;
+            }
+        }
+    }
+
+    /// <summary>What the remaining items take in a <see cref="KvResult"/>, in bytes. Counting stops beyond <paramref name="maxBytes"/>.</summary>
+    internal long MeasureResult(long maxBytes)
+    {
+        long bytes = 0;
+        Visit((in KvItemSpan item) => (bytes += KvResult.ItemBytes + item.Length) <= maxBytes);
+        Reset();
+        return bytes;
+    }
+
+    private RangeScan BeginScan() => new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted);
+
+    private bool Scan(RangeScan scan, ItemVisitor visitor)
+    {
+        while (!scan.IsOver)
+        {
+            _onProgress?.Invoke();
+            if (!scan.VisitBatch(visitor))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private bool Matches(in KvItemSpan item)
+        => Query.Created.Allow(item.CreateRevision) && Query.Modified.Allow(item.ModRevision) && Except?.Contains(item.Key) != true;
+
+    private bool Offer(in KvItemSpan item, ItemVisitor visitor)
+    {
+        More = _taken == Limit;
+        bool isTaken = !More && visitor(Query.KeysOnly ? item.WithoutValue() : item);
+        _taken += isTaken ? 1 : 0;
+        return isTaken;
+    }
+
+    private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != ItemOrder.Value ? item.WithoutValue() : item;
+
+    /// <summary>The first items in the query's order, and one beyond its limit.</summary>
+    private List<(byte[], int, VersionStamp)> Sort()
+    {
+        List<(byte[], int, VersionStamp)> items = [];
+        ItemVisitor collect = (in KvItemSpan item) =>
+        {
+            if (Matches(item) && items.Count < MaxSortedItems)
+            {
+                items.Add((ToSort(item).KeyAndValue.ToArray(), item.Key.Length, item.Stamp));
+                return true;
+            }
+
+            return !Matches(item);
+        };
+
+        for (bool isOver = false; !isOver;)
+        {
+            isOver = Scan(_scan, collect);
+            items.Sort(Compare);
+            int kept = (int)Math.Min(items.Count, Limit + 1L);
+            items.RemoveRange(kept, items.Count - kept);
+        }
+
+        return items;
+    }
+
+    private int Compare((byte[] Bytes, int KeyBytes, VersionStamp Stamp) left, (byte[] Bytes, int KeyBytes, VersionStamp Stamp) right)
+    {
+        int order = Query.Order switch
+        {
+            ItemOrder.Version => left.Stamp.Version.CompareTo(right.Stamp.Version),
+            ItemOrder.CreateRevision => left.Stamp.CreateRevision.CompareTo(right.Stamp.CreateRevision),
+            ItemOrder.ModRevision => left.Stamp.ModRevision.CompareTo(right.Stamp.ModRevision),
+            ItemOrder.Value => left.Bytes.AsSpan(left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(right.KeyBytes)),
+            _ => throw new KvInvariantException("a decoded query has an unknown order"),
+        };
+        return order == 0 ? left.Bytes.AsSpan(0, left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(0, right.KeyBytes)) : Query.IsDescending ? -order : order;
+    }
+}

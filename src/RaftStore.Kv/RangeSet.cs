@@ -1,0 +1,71 @@
+namespace RaftStore.Kv;
+
+/// <summary>Several ranges of keys taken together. A range is in it if all its keys are, even if no single one of the ranges has them all.</summary>
+internal sealed class RangeSet
+{
+    /// <summary>Ordered, with a gap between each and the next.</summary>
+    private readonly KeyRange[] _parts;
+
+    internal RangeSet(IEnumerable<KeyRange> ranges)
+    {
+        List<KeyRange> parts = [];
+        foreach (KeyRange next in ranges.Where(range => !range.IsEmpty).Select(FromFirstKey).OrderBy(range => range.Start, ByteOrder.Instance))
+        {
+            if (parts.Count == 0 || (parts[^1].End is { } end && next.Start.Span.SequenceCompareTo(end.Span) > 0))
+            {
+                parts.Add(next);
+            }
+            else if (parts[^1].End is { } before && (next.End is not { } after || after.Span.SequenceCompareTo(before.Span) > 0))
+            {
+                parts[^1] = parts[^1] with { End = next.End };
+            }
+        }
+
+        _parts = [.. parts];
+    }
+
+    /// <summary>There is no empty key, so a range that starts with the shortest one has all that a range without a start has.</summary>
+    private static KeyRange FromFirstKey(KeyRange range) => range.Start.Span is [0] ? range with { Start = default } : range;
+
+    /// <summary>True if the key is in it.</summary>
+    internal bool Contains(ReadOnlySpan<byte> key) => Find(key) is { } part && part.Contains(key);
+
+    /// <summary>True if every key of the range is in it. For an empty range, its start must be.</summary>
+    internal bool Contains(KeyRange range)
+    {
+        if (range.IsEmpty || Find(range.Start.Span) is not { } part)
+        {
+            return Contains(range.Start.Span);
+        }
+
+        return part.End is not { } end || (range.End is { } last && last.Span.SequenceCompareTo(end.Span) <= 0);
+    }
+
+    /// <summary>The last part that does not start after the key.</summary>
+    private KeyRange? Find(ReadOnlySpan<byte> key)
+    {
+        int low = 0;
+        int high = _parts.Length;
+        while (low < high)
+        {
+            int middle = (low + high) / 2;
+            if (_parts[middle].Start.Span.SequenceCompareTo(key) <= 0)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
+        }
+
+        return low == 0 ? null : _parts[low - 1];
+    }
+
+    private sealed class ByteOrder : IComparer<ReadOnlyMemory<byte>>
+    {
+        internal static readonly ByteOrder Instance = new();
+
+        public int Compare(ReadOnlyMemory<byte> x, ReadOnlyMemory<byte> y) => x.Span.SequenceCompareTo(y.Span);
+    }
+}

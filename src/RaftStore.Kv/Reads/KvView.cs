@@ -1,0 +1,154 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Reads;
+
+/// <summary>The store as of one applied index: its revisions, totals and tables. Immutable; any thread may hold it for as long as it likes. It keeps no key
+/// or value in memory. Those are read through a <see cref="KvReader"/>.</summary>
+public sealed class KvView
+{
+    internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes)
+    {
+        Versions = state.Versions;
+        Readers = readers;
+        Summary = state.Summarise();
+        RecordedHashes = recordedHashes;
+        ChangeCount = state.Versions.Events.End;
+        KeyCount = state.Totals.LiveKeys;
+        (UsedBytes, LiveBytes, HistoryBytes) = (state.UsedBytes, state.LiveBytes, state.HistoryBytes);
+        (HasDroppedRevision, IsFull) = (state.HasDroppedRevision, state.IsFull);
+    }
+
+    /// <summary>The revision of the store.</summary>
+    public long Revision => Summary.Revision;
+
+    /// <summary>The oldest readable revision.</summary>
+    public long CompactedRevision => Summary.CompactedRevision;
+
+    /// <summary>False until the first compaction, even one at revision 0.</summary>
+    public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
+
+    /// <summary>The oldest revision from which all changes can be listed. It is <see cref="CompactedRevision"/>, or the one after that if that revision
+    /// replaced many megabytes, or if this node has loaded a snapshot since: a snapshot lacks the changes of the compacted revision itself.</summary>
+    public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
+
+    /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes little by little, so this revision may be below
+    /// <see cref="WatchableRevision"/>.</summary>
+    public long FirstChange => Summary.DroppedRevision + (HasDroppedRevision ? 0 : 1);
+
+    /// <summary>Counts the changes of keys, from an arbitrary start. Only the difference between two views of one store has a meaning.</summary>
+    public long ChangeCount { get; }
+
+    /// <summary>The last applied entry.</summary>
+    public long AppliedIndex => Summary.AppliedIndex;
+
+    /// <summary>Cluster time of that entry's batch, in milliseconds.</summary>
+    public long ClusterTimeMs => Summary.ClusterTimeMs;
+
+    /// <summary>The number of live keys.</summary>
+    public long KeyCount { get; }
+
+    /// <summary>Bytes of keys and values of all live and retained versions.</summary>
+    public long StoredBytes => Summary.StoredBytes;
+
+    /// <summary>What counts towards the quota, in bytes: keys and values, also old ones, leases, locks and remembered results.</summary>
+    public long UsedBytes { get; }
+
+    /// <summary>The part of <see cref="UsedBytes"/> that does not give way to puts: all but history, since rules version 3.</summary>
+    public long LiveBytes { get; }
+
+    /// <summary>What history counts towards <see cref="KvLimits.MaxHistoryBytes"/>, in bytes.</summary>
+    public long HistoryBytes { get; }
+
+    /// <summary>True if the quota refused the last write that needed room, and there is no more room since. This is what this node has seen since it
+    /// loaded the store, so it is not part of the replicated state.</summary>
+    public bool IsFull { get; }
+
+    /// <summary>True if the changes of the dropped revision can still be listed.</summary>
+    internal bool HasDroppedRevision { get; }
+
+    /// <summary>The replicated limits in force.</summary>
+    public KvLimits Limits => Table<SettingsView>().Limits;
+
+    /// <summary>The rules by which the next entry is applied.</summary>
+    public RulesVersion Rules => Table<RulesView>().Version;
+
+    /// <summary>The state hash at <see cref="AppliedIndex"/>; see <see cref="StateHash"/>.</summary>
+    public string Hash => Summary.HashText();
+
+    /// <summary><see cref="Hash"/> as a number.</summary>
+    public UInt128 HashValue => Summary.Hash();
+
+    /// <summary>The state hashes recorded at the last few multiples of <see cref="Store.KvStore.RecordedHashInterval"/>, newest last.</summary>
+    public IReadOnlyList<StateHash> RecordedHashes { get; }
+
+    /// <summary>Everything except the versions.</summary>
+    internal StateSummary Summary { get; }
+
+    /// <summary>The storage engine, which is ahead of this view.</summary>
+    internal VersionStore Versions { get; }
+
+    internal ReaderRegistry Readers { get; }
+
+    /// <summary>What the view's reader may do.</summary>
+    internal AccountPermissions Rights { get; private set; } = AccountPermissions.Everything;
+
+    /// <summary>Opens a read scope on this view. Unless this is the applying thread, or another reader of the view is open, a compaction may already have
+    /// taken versions that it needs; <see cref="Store.KvStore.OpenReader"/> is free of that.</summary>
+    public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
+
+    /// <summary>The same view for somebody who may not read everything. It refuses what they may not read, before it looks anything up.</summary>
+    public KvView For(AccountPermissions rights)
+    {
+        KvView limited = (KvView)MemberwiseClone();
+        limited.Rights = rights;
+        return limited;
+    }
+
+    /// <summary>True if the view's reader may read every key of a range.</summary>
+    public bool MayRead(KeyRange range) => Rights.MayRead(range);
+
+    /// <summary>Makes sure that the view's reader may read a key, for data that is about keys but not read through this view's methods.</summary>
+    /// <exception cref="AccessDeniedException">They may not.</exception>
+    public void Demand(ReadOnlySpan<byte> key) => Demand(Rights.MayRead(key));
+
+    /// <inheritdoc cref="Demand(ReadOnlySpan{byte})"/>
+    public void Demand(KeyRange range) => Demand(MayRead(range));
+
+    /// <summary>Checks that the view's reader may read all keys of a lease.</summary>
+    /// <exception cref="AccessDeniedException">A permission is missing.</exception>
+    public void Demand(KvLease lease)
+    {
+        foreach (byte[] key in lease.Keys)
+        {
+            Demand(key);
+        }
+    }
+
+    /// <summary>One of the tables, such as the settings, as of <see cref="AppliedIndex"/>.</summary>
+    public TView Table<TView>()
+        where TView : TableView
+        => Summary.Tables.Get<TView>();
+
+    /// <summary>Whether a revision can be read through this view.</summary>
+    public RevisionReadability ReadabilityOf(long revision)
+    {
+        if (revision < CompactedRevision)
+        {
+            return RevisionReadability.Compacted;
+        }
+
+        return revision > Revision ? RevisionReadability.Future : RevisionReadability.Readable;
+    }
+
+    /// <exception cref="AccessDeniedException">It is not allowed.</exception>
+    internal void Demand(bool isAllowed)
+    {
+        if (!isAllowed)
+        {
+            throw new AccessDeniedException(Rights.IsKnown);
+        }
+    }
+}

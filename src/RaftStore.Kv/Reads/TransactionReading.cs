@@ -1,0 +1,39 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Kv.Reads;
+
+/// <summary>Carries out a transaction that only reads, without an entry in the log.</summary>
+internal static class TransactionReading
+{
+    /// <summary>Reads at the view's revision.</summary>
+    internal static KvResult Read(TransactionPlan plan, VersionStore store, KvView view)
+    {
+        ChangeId asOf = ChangeId.EndOf(view.Revision);
+        TransactionCost cost = new(store, asOf, view.Limits, new RevisionLimits(view.CompactedRevision, view.Revision));
+        ChosenBranch chosen = new(plan);
+        foreach (object? _ in cost.Check(plan, chosen))
+        {
+        }
+
+        if (cost.Status != KvStatus.Done)
+        {
+            return new KvResult(cost.Status, view.Revision, 0, 0, null);
+        }
+
+        InlineBudget budget = cost.Inline;
+        return Read(chosen);
+
+        KvResult Read(ChosenBranch branch) => branch.Result(view.Revision, Array.ConvertAll(branch.Operations, operation =>
+        {
+            if (operation.Nested is { } nested)
+            {
+                return Read(nested);
+            }
+
+            KvInvariant.Check(CommandLayout.TryRead(operation.Command.Span, out ReadRangeCommand read), "a transaction that only reads has another operation");
+            return budget.Read(store, read.Query, asOf, last: asOf);
+        }));
+    }
+}

@@ -1,0 +1,244 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv.Store;
+
+/// <summary>The replicated state machine. One thread applies entries; any thread can read through <see cref="OpenReader"/>.</summary>
+/// <remarks>Its keys are in native memory. <see cref="Dispose"/> frees that at once; otherwise finalizers do.</remarks>
+public sealed class KvStore : IDisposable
+{
+    /// <summary>The state hash is recorded each time the applied index is a multiple of this.</summary>
+    public const int RecordedHashInterval = 1000;
+
+    /// <summary>How many recorded hashes are kept: enough for a node that is 15,000 entries behind another to share one with it.</summary>
+    public const int MaxRecordedHashes = 16;
+
+    /// <summary>See <see cref="CheckReaders"/>.</summary>
+    public const int ReaderCheckIntervalMs = 250;
+
+    /// <summary>Versions are moved once freed ones take a quarter as much memory as the others; a sixteenth if memory is short.</summary>
+    private const int WasteDivisor = 4;
+    private const int WasteDivisorIfShort = 16;
+
+    private readonly KvState _state;
+    private readonly ReaderRegistry _readers = new();
+    private StateHash[] _recorded = [];
+    private KvView _current;
+    private long _memoryBytes;
+
+    private readonly AppliedEntry _entry;
+
+    /// <summary>An empty store at revision 0 and index 0.</summary>
+    public KvStore()
+        : this(new KvState(KvLimits.Default))
+    {
+    }
+
+    internal KvStore(KvState state)
+    {
+        _state = state;
+        _entry = new AppliedEntry(state);
+        _current = View();
+        _memoryBytes = state.Versions.MemoryBytes;
+    }
+
+    /// <summary>The state after the last <see cref="Publish"/>. Any thread may read it, without a lock.</summary>
+    public KvView Current => Volatile.Read(ref _current);
+
+    /// <summary>About how much resident memory keys and history take, in bytes, including what is not reclaimed yet. Any thread.</summary>
+    public long MemoryBytes => Volatile.Read(ref _memoryBytes);
+
+    /// <summary><see cref="MemoryBytes"/> in two parts: about what the state needs, and what is dropped or freed but not given back yet. Any thread.</summary>
+    public (long UsedBytes, long ReclaimableBytes) MemoryParts
+    {
+        get
+        {
+            long total = MemoryBytes;
+            long used = Math.Clamp(total - _state.Versions.FreedBytes, 0, Current.UsedBytes);
+            return (used, total - used);
+        }
+    }
+
+    /// <summary>True if dropped versions are still in memory, whether or not a reader keeps them. Applying thread.</summary>
+    public bool HasGarbage => _state.Versions.HasEventsBefore(_current.FirstChange);
+
+    /// <summary>The number of live and retained versions. Applying thread.</summary>
+    public long VersionCount => _state.Totals.Versions;
+
+    /// <summary>The state hashes recorded at the last few multiples of 1,000, as of the last <see cref="Publish"/>, newest last. A store loaded from a
+    /// snapshot has none from before it. Any thread may read them.</summary>
+    public IReadOnlyList<StateHash> RecordedHashes => Current.RecordedHashes;
+
+    /// <summary>What must happen before history gets shorter. Applying thread.</summary>
+    public HistoryWait HistoryWait => _state.HistoryWait;
+
+    /// <summary>How much cluster time must pass before the oldest revision is old enough to drop, in milliseconds; 0 if it already is. Applying
+    /// thread.</summary>
+    public long HistoryAgeLeftMs => _state.HistoryAgeLeftMs;
+
+    /// <summary>True if there are leases. Applying thread.</summary>
+    public bool HasLeases => _state.Leases.Count > 0;
+
+    /// <summary>The cluster time from which the leader of a term should propose <see cref="ExpireLeasesCommand"/>; 0 if it has not yet done so in its term,
+    /// and <see cref="long.MaxValue"/> if there is nothing to do. Applying thread.</summary>
+    public long ExpiryMs(long term) => HasLeases && _state.Leases.Term != term
+        ? 0 : Math.Min(_state.Leases.FirstEndMs, _state.Results.OldestMs == long.MaxValue ? long.MaxValue : _state.Results.OldestMs + IdempotentCommand.RememberedMs);
+
+    /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Applying thread.</summary>
+    public long SnapshotBytes => SnapshotFormat.MaxBytesOf(_state);
+
+    /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Applying thread.</summary>
+    public long Steps => _state.Steps;
+
+    /// <summary>Creates the store that a loader has read. Its state is already published.</summary>
+    /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
+    public static KvStore FromSnapshot(KvSnapshotLoader loader) => new(loader.Complete());
+
+    /// <summary>Reclaims memory and applies a whole entry, however long that takes. See <see cref="Begin"/>.</summary>
+    /// <returns>The result for the proposer.</returns>
+    public KvResult Apply(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
+    {
+        while (Reclaim(int.MaxValue, isMemoryShort: false))
+        {
+        }
+
+        Begin(index, clusterTimeMs, command);
+        KvResult result;
+        while (!GoOn(int.MaxValue, out result))
+        {
+        }
+
+        return result;
+    }
+
+    /// <summary>Starts to apply an entry; <see cref="GoOn"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible until
+    /// <see cref="Publish"/>.</summary>
+    /// <param name="index">One more than the last index; anything else is a broken invariant.</param>
+    /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than that of the previous one.</param>
+    /// <param name="command">A command encoded by one of the command types, or empty. One that cannot be decoded stops the node, because a newer version
+    /// wrote it.</param>
+    /// <exception cref="UnknownCommandException">The command is of a kind or format that this version does not know; the store is unchanged.</exception>
+    /// <exception cref="KvInvariantException">The index or the time is not the expected next one, or a rule of the store is broken.</exception>
+    public void Begin(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
+    {
+        KvInvariant.Check(!_entry.IsOpen, "an entry began before the previous one had ended");
+        if (!command.IsEmpty && KvCommand.Check(command) is { } error)
+        {
+            throw new UnknownCommandException(error);
+        }
+
+        using StoreLock.Scope scope = _state.Versions.Lock.Write();
+        _entry.Begin(index, clusterTimeMs);
+        if (CommandList.Find(command) is { } kind)
+        {
+            _entry.Result = kind.Apply(command, _entry);
+        }
+    }
+
+    /// <summary>Continues with the current entry. Most entries need one call. An entry that touches many keys may take several, so that the applying thread
+    /// can do other work in between.</summary>
+    /// <param name="maxVersions">Maximum number of versions to write or drop; above 0.</param>
+    /// <param name="result">The result for the proposer, once the entry is done.</param>
+    /// <returns>True once it is done.</returns>
+    public bool GoOn(int maxVersions, out KvResult result)
+    {
+        KvInvariant.Check(_entry.IsOpen, "no entry is open");
+        result = default;
+        using StoreLock.Scope scope = _state.Versions.Lock.Write();
+        if (!_entry.GoOn(ref maxVersions) || !_state.TryEndEntry(maxVersions))
+        {
+            return false;
+        }
+
+        result = _entry.End();
+        Volatile.Write(ref _memoryBytes, _state.Versions.MemoryBytes);
+        if (_state.AppliedIndex % RecordedHashInterval == 0)
+        {
+            ReadOnlySpan<StateHash> kept = _recorded.AsSpan(Math.Max(0, _recorded.Length - MaxRecordedHashes + 1));
+            _recorded = [.. kept, new StateHash(_state.AppliedIndex, _state.Summarise().HashText())];
+        }
+
+        return true;
+    }
+
+    /// <summary>Raises index and revision and compacts all history, for a new cluster that starts from this state. Published at once.</summary>
+    /// <param name="index">The new applied index, from which the ids of leases are made; a lower one changes nothing.</param>
+    /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; a lower one changes nothing.</param>
+    public void Fork(long index, long revision)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(Math.Max(index, revision), BumpRevisionCommand.MaxRevision, nameof(revision));
+        _state.BumpIndex(index);
+        _state.BumpRevision(revision);
+        _recorded = [];
+        Volatile.Write(ref _current, View());
+    }
+
+    /// <summary>Opens a read scope on the latest view. Any thread.</summary>
+    /// <param name="continued">An open reader. If it reads this store, the new one can list all changes that it can.</param>
+    /// <returns>Null once the store is disposed.</returns>
+    public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
+    {
+        lock (_readers.Gate)
+        {
+            KvView view = Current;
+            long firstChange = continued?.View.Readers == _readers ? Math.Min(continued.FirstChange, view.FirstChange) : view.FirstChange;
+            return _readers.IsClosed ? null : new KvReader(view, kind, firstChange);
+        }
+    }
+
+    /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. It changes nothing that is replicated. Only between two
+    /// entries.</summary>
+    /// <param name="maxVersions">How many versions to free or move at most; 0 to ask only. Each takes about a microsecond.</param>
+    /// <param name="isMemoryShort">True to spend more time for less waste.</param>
+    /// <returns>True if more can be done now.</returns>
+    public bool Reclaim(int maxVersions, bool isMemoryShort)
+    {
+        KvInvariant.Check(!_entry.IsOpen, "memory was reclaimed in the middle of an entry");
+        VersionStore versions = _state.Versions;
+        int divisor = isMemoryShort ? WasteDivisorIfShort : WasteDivisor;
+        long needed = HasGarbage ? _readers.OldestNeeded(_current.FirstChange) : 0;
+        while (versions.HasEventsBefore(needed) is var canFree && (canFree || versions.IsFragmented(divisor)))
+        {
+            if (maxVersions-- == 0)
+            {
+                return true;
+            }
+
+            using StoreLock.Scope scope = versions.Lock.Write();
+            if (canFree)
+            {
+                versions.ReclaimOldestEvent();
+            }
+            else
+            {
+                versions.MoveOneVersion();
+            }
+
+            Volatile.Write(ref _memoryBytes, versions.MemoryBytes);
+        }
+
+        return false;
+    }
+
+    /// <summary>Takes compacted versions away from readers that keep them too long. Call it every <see cref="ReaderCheckIntervalMs"/>: an idle client then
+    /// loses them after two seconds, and any client or backup after half a second if memory is short. Any thread.</summary>
+    public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
+
+    /// <summary>Frees the keys as soon as the node's own readers have ended. Nothing may be applied any more.</summary>
+    public void Dispose() => _readers.Close(_state.Versions.Dispose);
+
+    /// <summary>Makes everything applied since the last call visible to readers. Call it only between two entries.</summary>
+    public void Publish()
+    {
+        KvInvariant.Check(!_entry.IsOpen, "an entry was published before it was fully applied");
+        if (_state.AppliedIndex != _current.AppliedIndex)
+        {
+            Volatile.Write(ref _current, View());
+        }
+    }
+
+    private KvView View() => new(_state, _readers, _recorded);
+}

@@ -1,0 +1,317 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Roles;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Raft.Core;
+
+/// <summary>The consensus core of one member: inputs go in, one ordered batch of work comes out. It does no I/O, starts no thread and reads no clock,
+/// so its inputs and its seed decide the run. One thread at a time.</summary>
+public sealed partial class RaftNode
+{
+    private readonly CoreState _state;
+    private readonly Hearing _hearing;
+    private Role _role;
+
+    /// <summary>Starts as a follower in the term that the disk held.</summary>
+    /// <exception cref="ArgumentException">An option is out of range.</exception>
+    /// <exception cref="RaftInvariantException">The data on disk is impossible: entries with gaps, or above the term.</exception>
+    public RaftNode(RaftOptions options, RaftInitialState initial)
+    {
+        options.Validate();
+        _state = new CoreState(options, initial);
+        _hearing = new Hearing(_state);
+        _role = new Follower(_state);
+        _role.Enter();
+        _state.Election.Reset();
+        if (_state.Configuration.IsSoleVoter(options.Id))
+        {
+            _state.Election.MakeDue();
+        }
+    }
+
+    /// <summary>Tells the node the time, and does everything that is due.</summary>
+    /// <param name="nowMs">Monotonic milliseconds; an earlier value than before changes nothing.</param>
+    public void Tick(long nowMs)
+    {
+        if (nowMs >= _state.NowMs)
+        {
+            _state.NowMs = nowMs;
+            GoOnAs(_role.Tick());
+        }
+    }
+
+    /// <summary>Handles a message. A message that makes no sense (another receiver, misaligned batches, an impossible term) is dropped.</summary>
+    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="Hearing"/> decides whether the message counts, since two
+    /// nodes may know different configurations for a while.</remarks>
+    /// <exception cref="LostEntriesException">The leader knows of entries that this node acknowledged but no longer has.</exception>
+    /// <exception cref="RaftInvariantException">A safety rule is broken.</exception>
+    public void Step(Message message)
+    {
+        if (message.To != Id || message.From == Id || message.From.IsNone || !MessageChecks.IsSane(message) || !_hearing.MayHear(message, _role))
+        {
+            _state.DroppedMessages++;
+            return;
+        }
+
+        switch (message)
+        {
+            case PreVoteRequest request:
+                Voter.Answer(request, _state, mayGrant: !_role.IsInContactWithLeader && _hearing.IsCredible(request, _role));
+                return;
+            case VoteRequest { IsTransfer: false } request when request.Term > Term && _role.IsInContactWithLeader:
+                // Thesis §4.2.3: while there is a leader, a node that cannot hear it changes neither terms nor votes.
+                return;
+            case PreVoteResponse { VoteGranted: true } response:
+                if (response.Term == Term + 1)
+                {
+                    GoOnAs(_role.Step(response));
+                }
+
+                return;
+        }
+
+        if (message.Term < Term)
+        {
+            StaleMessages.Answer(message, _state);
+            return;
+        }
+
+        if (!_hearing.Believes(message, _role))
+        {
+            _state.DroppedMessages++;
+            return;
+        }
+
+        if (message.Term > Term)
+        {
+            EnterTerm(message.Term);
+        }
+
+        StepInTerm(message);
+    }
+
+    /// <summary>Appends commands to the log if this node leads, in batches of at most <see cref="EntryBatch.SealBytes"/>: all of them or none. The
+    /// payloads are copied.</summary>
+    /// <exception cref="ArgumentException">There is no command, or one is too large for a batch.</exception>
+    public ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    {
+        if (commands.IsEmpty)
+        {
+            throw new ArgumentException("A proposal needs at least one command.", nameof(commands));
+        }
+
+        long lengthBytes = EntryBatch.HeaderBytes;
+        foreach (ReadOnlyMemory<byte> command in commands)
+        {
+            if (command.Length > EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes)
+            {
+                throw new ArgumentException($"A command of {command.Length} bytes is too large for a batch.", nameof(commands));
+            }
+
+            lengthBytes += EntryBatch.EntryHeaderBytes + command.Length;
+        }
+
+        return _role.Propose(commands, lengthBytes);
+    }
+
+    /// <summary>Changes the members, if this node leads. Voters change through a joint configuration. Once that has committed, this leader or a later one
+    /// ends it without being asked (thesis §4.3).</summary>
+    /// <returns>What became of it. If appended, the change is done once that entry has committed and no joint configuration is in force. Until then a
+    /// new leader may undo it.</returns>
+    public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
+
+    /// <summary>Hands leadership to another voter (thesis §3.10). Meanwhile proposals are refused. It ends when another node leads, or after a
+    /// lower election timeout; then this node leads again.</summary>
+    /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the one with the longest log.</param>
+    public TransferStatus TransferLeadership(NodeId target) => _role.TransferLeadership(target);
+
+    /// <summary>Asks for the index that a linearizable read must wait for; a follower forwards the question to the leader. A later <see cref="Ready"/>
+    /// reports success or failure.</summary>
+    public void ReadIndex(ReadId id) => _role.ReadIndex(id);
+
+    /// <summary>Takes a commit index that arrived with a message of the caller's own protocol. It counts if it comes from the leader of this term.</summary>
+    public void LearnCommit(Message carrier, long commitIndex)
+    {
+        if (_role is Follower follower && (carrier.From, carrier.Term) == (follower.LeaderId, Term))
+        {
+            follower.LearnCommit(commitIndex);
+        }
+    }
+
+    /// <summary>The work to do now. Call it after every run of inputs, until it is empty.</summary>
+    public Ready TakeReady()
+    {
+        ReadyBuilder output = _state.Output;
+        _role.PrepareReady();
+        output.Seal(CommitIndex, _state.NowMs);
+        _role.FinishReady();
+        return output.HandOut();
+    }
+
+    /// <summary>The next committed batch after an entry, which may not be durable here yet. Null if there is none. Applying takes time, so it is not part
+    /// of a <see cref="Ready"/>: the caller asks for the next batch when it is ready for it.</summary>
+    /// <param name="afterIndex">The last entry of the previous batch: the applied entry or a later one.</param>
+    public EntryBatch? NextToApply(long afterIndex) => _state.NextToApply(afterIndex);
+
+    /// <summary>Call this once the batches up to that index are applied and visible to readers.</summary>
+    /// <exception cref="RaftInvariantException">The index does not end a committed batch, or was already applied.</exception>
+    public void Applied(long index) => _state.ApplyTo(index, _role is Leader leader ? leader.ReplicatedIndex : index);
+
+    /// <summary>Call this once the disk has finished that request and everything in it is durable. Requests finish in order: a later one also covers all
+    /// earlier ones.</summary>
+    /// <exception cref="RaftInvariantException">No such request was made.</exception>
+    public void Persisted(PersistToken token)
+    {
+        _state.Persisted(token);
+        GoOnAs(_role.Persisted());
+    }
+
+    /// <summary>What this node has room for. If room is short, it hands its leadership to a voter with more, and lets others campaign first.</summary>
+    public Room Room { get => _state.Room; set => _state.Room = value; }
+
+    /// <summary>Why this node last stopped leading; has no meaning while it leads.</summary>
+    public StepDownReason StepDownReason => _state.StepDownReason;
+
+    /// <summary>False if too few voters have room in their logs, so that proposals to this leader might never commit.</summary>
+    public bool HasRoomOnMajority => _role is not Leader leader || leader.HasRoomOnMajority;
+
+    /// <summary>Call this when the connection to a peer broke or is new. Messages in flight are lost, so the peer is probed again.</summary>
+    public void PeerUnreachable(NodeId peer)
+    {
+        if (peer != Id)
+        {
+            _role.PeerUnreachable(peer);
+        }
+    }
+
+    /// <summary>Call this when this node's state is wrong but its log is right. From now on it votes and replicates, but does not lead.</summary>
+    public void ForbidLeading()
+    {
+        _state.MayLead = false;
+        _state.StepDownReason = StepDownReason.StateWrong;
+        GoOnAs(_role.Kind == RaftRole.Follower ? _role : new Follower(_state));
+    }
+
+    /// <summary>Call this when this node's state is right again. It may then campaign and lead as usual.</summary>
+    public void AllowLeading() => _state.MayLead = true;
+
+    /// <summary>While true, nothing is handed out to be applied. The node keeps voting and replicating while it fetches another state to replace its
+    /// own.</summary>
+    public bool KeepsCommitted
+    {
+        get => _state.KeepsCommitted;
+        set => _state.KeepsCommitted = value;
+    }
+
+    /// <summary>Replaces this node's applied state with a durable snapshot, whose entries are all committed here. The log stays as it is. The caller must
+    /// switch to the new state now, before it applies anything else.</summary>
+    /// <exception cref="RaftInvariantException">It ends before the applied state, beyond the committed entries, or inside a batch.</exception>
+    public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
+
+    /// <summary>Takes the entries that <see cref="Ready.BacklogWanted"/> asked for, or the answer that they are gone.</summary>
+    public void Take(Backlog backlog) => (_role as Leader)?.Take(backlog);
+
+    /// <summary>Call this when the transfer of a snapshot to that peer has ended: the peer answered with the whole length, or the sender gave up. The peer is
+    /// probed for what it needs next. A later heartbeat response would show the same; this saves waiting for it.</summary>
+    public void SnapshotSendingEnded(NodeId peer)
+    {
+        if (peer != Id)
+        {
+            _role.SnapshotSendingEnded(peer);
+        }
+    }
+
+    /// <summary>Replaces the log with a received snapshot. Call this once every chunk has arrived and the file is verified and durable.</summary>
+    /// <returns>False if the snapshot is stale, because this node has committed as much already: nothing changed, and the caller drops the file. True:
+    /// the caller must switch to its state now, before it applies anything else.</returns>
+    public bool InstallSnapshot(SnapshotMetadata snapshot)
+    {
+        if (snapshot.LastIncluded.Index <= CommitIndex)
+        {
+            return false;
+        }
+
+        bool wasReset = _state.Install(snapshot);
+        if (wasReset && _role is PreCandidate or Candidate)
+        {
+            // The campaign asked the voters of a configuration that is no longer in force.
+            GoOnAs(new Follower(_state));
+        }
+
+        Invariant.Check(!wasReset || _role.Kind != RaftRole.Leader,
+            $"the leader of term {Term} lacks entry {snapshot.LastIncluded}, which is committed");
+        _state.Freshness.Applied(AppliedIndex);
+        if (_role is Follower follower)
+        {
+            follower.Installed(snapshot, wasReset);
+        }
+
+        return true;
+    }
+
+    private void StepInTerm(Message message)
+    {
+        switch (message)
+        {
+            case VoteRequest request:
+                if (Voter.Answer(request, _state))
+                {
+                    // Figure 2, rules for followers: granting a vote restarts the election timeout.
+                    _state.Election.Reset();
+                    if (_role.Kind != RaftRole.Follower)
+                    {
+                        GoOnAs(new Follower(_state));
+                    }
+                }
+
+                return;
+            case TimeoutNow when _role.LeaderId != message.From:
+                // Only the leader that this node follows hands over to it, once this node has acknowledged its whole log.
+                _state.DroppedMessages++;
+                return;
+            case AppendEntries or Heartbeat or Protocol.InstallSnapshot or TimeoutNow:
+                // Figure 2, rules for candidates: only the leader of the term sends these.
+                if (_role is PreCandidate or Candidate)
+                {
+                    GoOnAs(new Follower(_state));
+                }
+
+                if (_role is not Follower follower || !follower.HeardFrom(message.From))
+                {
+                    _state.DroppedMessages++;
+                    return;
+                }
+
+                break;
+        }
+
+        GoOnAs(_role.Step(message));
+    }
+
+    // Figure 2, rules for all servers: a higher term makes every node a follower. The running election timeout continues, so that a candidate that
+    // cannot win does not keep the others from trying. A leader has none, so it starts one.
+    private void EnterTerm(long term)
+    {
+        if (_role.Kind == RaftRole.Leader)
+        {
+            _state.Election.Reset();
+        }
+
+        _role.Leave();
+        _state.RaiseTerm(term);
+        _role = new Follower(_state);
+        _role.Enter();
+    }
+
+    private void GoOnAs(Role next)
+    {
+        if (next != _role)
+        {
+            _role.Leave();
+            _role = next;
+            _role.Enter();
+        }
+    }
+}

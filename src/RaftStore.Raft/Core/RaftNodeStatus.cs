@@ -1,0 +1,98 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Raft.Core;
+
+/// <content>What a member of a cluster shows of itself.</content>
+public sealed partial class RaftNode
+{
+    /// <summary>This node.</summary>
+    public NodeId Id => _state.Id;
+
+    /// <summary>Its role in <see cref="Term"/>.</summary>
+    public RaftRole Role => _role.Kind;
+
+    /// <summary>Its current term.</summary>
+    public long Term => _state.Term;
+
+    /// <summary>The leader of <see cref="Term"/> if this node knows it, otherwise nobody.</summary>
+    public NodeId Leader => _role.LeaderId;
+
+    /// <summary>True if <see cref="Leader"/> was heard within the last lower election timeout, or is this node and has its quorum.</summary>
+    public bool IsInContactWithLeader => _role.IsInContactWithLeader;
+
+    /// <summary>True if this node leads and has applied its term's no-op.</summary>
+    public bool IsEstablishedLeader => _role is Leader { IsEstablished: true };
+
+    /// <summary>The members in force: those of the last configuration in the log, which may be uncommitted.</summary>
+    public Configuration Configuration => _state.Configuration;
+
+    /// <summary>True if that node is a member in a configuration that this node knows, and its removal is not committed.</summary>
+    public bool Knows(NodeId node) => _state.Knows(node);
+
+    /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
+    public long ConfigurationIndex => _state.ConfigurationIndex;
+
+    /// <summary>The members as of the last applied entry, as a snapshot would record them. They are committed, so they never revert.</summary>
+    public Configuration AppliedConfiguration => _state.ConfigurationAt(AppliedIndex);
+
+    /// <summary>The voter that this leader is handing over to; nobody if it is not.</summary>
+    public NodeId TransferTarget => _role is Leader leader ? leader.TransferTarget : NodeId.None;
+
+    /// <summary>The last entry known to be committed.</summary>
+    public long CommitIndex => _state.CommitIndex;
+
+    /// <summary>The last applied entry; it always ends a batch.</summary>
+    public long AppliedIndex => _state.Log.AppliedIndex;
+
+    /// <summary>The last entry that is durable here and has not been replaced since.</summary>
+    public long DurableIndex => _state.Durability.DurableIndex;
+
+    /// <summary>The last entry of the log.</summary>
+    public EntryId LastEntry => _state.Log.Last;
+
+    /// <summary>The first entry still in memory.</summary>
+    public long FirstIndex => _state.Log.Base.Index + 1;
+
+    /// <summary>Bytes of entries in the log that are not applied yet.</summary>
+    public long UnappliedBytes => _state.Log.UnappliedBytes;
+
+    /// <summary>Bytes of all entries in memory: those that are not applied yet, and those kept for followers.</summary>
+    public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
+
+    /// <summary>How many messages were dropped because they made no sense: wrong receiver, not a member, misaligned batches, numbers out of range, or a
+    /// second leader in one term. Late messages do not count.</summary>
+    public long DroppedMessages => _state.DroppedMessages;
+
+    /// <summary>The log in memory, for a simulation that checks rules between two steps.</summary>
+    internal RaftLog Log => _state.Log;
+
+    /// <summary>The limits it keeps, for the same simulation.</summary>
+    internal RaftOptions Options => _state.Options;
+
+    /// <summary>How the leader sends to each follower, ordered by id; empty on other nodes.</summary>
+    internal ReadOnlySpan<Progress> Followers => _role is Leader leader ? leader.Followers : [];
+
+    /// <summary>The number of reads waiting for a confirmation here.</summary>
+    internal int ReadsWaiting => _role.ReadsWaiting;
+
+    /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
+    internal long Truncations => _state.Truncations;
+
+    /// <summary>What the leader knows about each member; empty on other nodes. Each call builds a new list.</summary>
+    public IReadOnlyList<MemberProgress> Progress => _role is Leader leader ? leader.DescribeProgress() : [];
+
+    /// <summary>An upper bound on how old this node's applied state is at <paramref name="nowMs"/>, in milliseconds; -1 if it has never heard from a
+    /// leader.</summary>
+    public long StalenessMs(long nowMs)
+    {
+        if (_role is Leader leader && leader.QuorumAgeMs(nowMs) is >= 0 and long quorumAgeMs)
+        {
+            return quorumAgeMs;
+        }
+
+        return _state.Freshness.AsOfMs < 0 ? -1 : Math.Max(0, nowMs - _state.Freshness.AsOfMs);
+    }
+}

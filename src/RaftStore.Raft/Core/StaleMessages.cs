@@ -1,0 +1,26 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Raft.Core;
+
+/// <summary>Handles messages of an earlier term (Figure 2, receivers, step 1).</summary>
+internal static class StaleMessages
+{
+    /// <summary>Refuses a request, so that its sender learns the new term. Late answers are ignored.</summary>
+    public static void Answer(Message message, CoreState state)
+    {
+        Message? answer = message switch
+        {
+            VoteRequest => new VoteResponse(state.Id, message.From, state.Term, false),
+            AppendEntries append => new AppendEntriesResponse(state.Id, message.From, state.Term, false, append.PrevLog.Index, 0, EntryId.Zero),
+            Heartbeat => new HeartbeatResponse(state.Id, message.From, state.Term, 0, state.NowMs, state.Log.AppliedIndex),
+            InstallSnapshot chunk => new InstallSnapshotResponse(state.Id, message.From, state.Term, chunk.Snapshot.LastIncluded, 0),
+            ReadIndexRequest request => new ReadIndexResponse(state.Id, message.From, state.Term, request.Id, -1),
+            _ => null,
+        };
+        if (answer is not null)
+        {
+            state.Output.Send(answer);
+        }
+    }
+}

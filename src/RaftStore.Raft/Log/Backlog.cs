@@ -1,0 +1,18 @@
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Raft.Log;
+
+/// <summary>Asks for entries that a follower lacks and that are no longer in memory. The log on disk may have them.</summary>
+/// <param name="Follower">The follower that needs them.</param>
+/// <param name="Term">The term in which this node leads.</param>
+/// <param name="NotAfter">Start after the last entry whose index and term do not exceed these.</param>
+/// <param name="UpTo">Stop after the batch with this entry, which is already applied.</param>
+/// <param name="MaxBytes">Maximum bytes of entries; a larger batch comes alone.</param>
+public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryId NotAfter, long UpTo, int MaxBytes);
+
+/// <summary>The answer to a <see cref="LogFetchRequest"/>.</summary>
+/// <param name="Request">The request it answers.</param>
+/// <param name="Before">The entry before the first batch; null if the log on disk no longer reaches back that far.</param>
+/// <param name="Batches">Consecutive batches of this node's own log; empty if <paramref name="Before"/> is null.</param>
+/// <param name="LogBaseIndex">The log on disk can be read after this entry. A snapshot must reach at least this far to help the follower.</param>
+public sealed record Backlog(LogFetchRequest Request, EntryId? Before, IReadOnlyList<EntryBatch> Batches, long LogBaseIndex);

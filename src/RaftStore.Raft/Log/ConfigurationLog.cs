@@ -1,0 +1,97 @@
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Raft.Log;
+
+/// <summary>The configuration in force, and those at every entry that may still be truncated or go into a snapshot. A configuration takes effect with
+/// its entry, committed or not (thesis §4.1).</summary>
+/// <remarks>Within a state: indexes rise strictly; the first is that of the newest configuration at or before the applied entry.</remarks>
+internal sealed class ConfigurationLog
+{
+    private readonly List<(long Index, Configuration Configuration)> _entries = [];
+
+    // A node that joins is told the current members, and then receives old entries with earlier ones.
+    private readonly Configuration _first;
+
+    /// <summary>Starts with the configuration in force after entry <paramref name="index"/>.</summary>
+    public ConfigurationLog(long index, Configuration configuration)
+    {
+        _first = configuration;
+        _entries.Add((index, configuration));
+    }
+
+    /// <summary>The configuration in force.</summary>
+    public Configuration Current => _entries[^1].Configuration;
+
+    /// <summary>The index of the entry, snapshot or founding that it came from.</summary>
+    public long CurrentIndex => _entries[^1].Index;
+
+    /// <summary>True if <paramref name="id"/> is a member in any of them, or was in the first one.</summary>
+    public bool Knows(NodeId id)
+    {
+        foreach ((_, Configuration configuration) in _entries)
+        {
+            if (configuration.IsMember(id))
+            {
+                return true;
+            }
+        }
+
+        return _first.IsMember(id);
+    }
+
+    /// <summary>The configuration in force after that entry, which must not be below the applied one.</summary>
+    public Configuration At(long index)
+    {
+        for (int place = _entries.Count - 1; place > 0; place--)
+        {
+            if (_entries[place].Index <= index)
+            {
+                return _entries[place].Configuration;
+            }
+        }
+
+        return _entries[0].Configuration;
+    }
+
+    /// <summary>Records that a batch was appended.</summary>
+    public void Appended(EntryBatch batch)
+    {
+        if (batch.Kind != EntryKind.Configuration)
+        {
+            return;
+        }
+
+        foreach (Entry entry in batch)
+        {
+            Configuration? configuration = ConfigurationCodec.TryDecode(entry.Payload);
+            Invariant.Check(configuration is not null, $"entry {entry.Id} is not a configuration, although its batch was checked");
+            _entries.Add((entry.Id.Index, configuration));
+        }
+    }
+
+    /// <summary>Records that everything from <paramref name="index"/> onwards was truncated, so the configurations of those entries no longer count.</summary>
+    public void TruncatedFrom(long index)
+    {
+        while (CurrentIndex >= index)
+        {
+            Invariant.Check(_entries.Count > 1, $"removing entries from {index} onwards would remove the configuration of {CurrentIndex}");
+            _entries.RemoveAt(_entries.Count - 1);
+        }
+    }
+
+    /// <summary>Records that everything up to <paramref name="index"/> was applied: older configurations are no longer needed.</summary>
+    public void AppliedTo(long index)
+    {
+        while (_entries.Count > 1 && _entries[1].Index <= index)
+        {
+            _entries.RemoveAt(0);
+        }
+    }
+
+    /// <summary>Records that a snapshot of the state after <paramref name="index"/> replaced the log up to there, or all of it.</summary>
+    public void Installed(long index, Configuration configuration, bool keepsSuffix)
+    {
+        _entries.RemoveAll(entry => entry.Index <= index || !keepsSuffix);
+        _entries.Insert(0, (index, configuration));
+    }
+}

@@ -1,0 +1,110 @@
+using System.Collections.Immutable;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Raft.Protocol;
+
+/// <summary>A message between members. Each carries its sender's term (thesis §3.3); the frame around it carries the cluster id.</summary>
+/// <param name="From">The sender, whose identity the transport has checked.</param>
+/// <param name="To">The receiver.</param>
+/// <param name="Term">The sender's current term, unless a message type says otherwise.</param>
+public abstract record Message(NodeId From, NodeId To, long Term);
+
+/// <summary>Asks whether an election could be won, without raising any term (thesis §9.6).</summary>
+/// <param name="Term">The term the sender would campaign in: its current term + 1.</param>
+public sealed record PreVoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog) : Message(From, To, Term);
+
+/// <summary>The answer to <see cref="PreVoteRequest"/>.</summary>
+/// <param name="Term">When granted, the term that was asked about; when refused, the voter's current term.</param>
+public sealed record PreVoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
+
+/// <summary>RequestVote of Figure 2.</summary>
+/// <param name="IsTransfer">The leader asked for this election (thesis §3.10). It is not a disturbance, so voters answer even if they are in contact
+/// with that leader.</param>
+public sealed record VoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog, bool IsTransfer = false) : Message(From, To, Term);
+
+/// <summary>The answer to <see cref="VoteRequest"/>; sent only once the vote is durable.</summary>
+public sealed record VoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
+
+/// <summary>AppendEntries of Figure 2, for entries and for probing. Heartbeats are a separate message, so that they never queue behind data.</summary>
+/// <param name="PrevLog">The entry just before <paramref name="Batches"/>; it always ends a batch.</param>
+/// <param name="Batches">Contiguous sealed batches; empty when probing.</param>
+/// <param name="LeaderCommit">The leader's commit index. The receiver limits it to what this message verified.</param>
+public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId PrevLog, ImmutableArray<EntryBatch> Batches, long LeaderCommit)
+    : Message(From, To, Term);
+
+/// <summary>The answer to <see cref="AppendEntries"/>; a success is sent only once the entries it acknowledges are durable.</summary>
+/// <param name="Success">The receiver has <paramref name="PrevLogIndex"/>, and everything sent after it is durable.</param>
+/// <param name="PrevLogIndex">Identifies the request: the index of its PrevLog.</param>
+/// <param name="MatchIndex">On success, the last entry in the request, or its PrevLog if it had none. Never more, because the request may be an old one that
+/// arrived late.</param>
+/// <param name="Hint">On refusal the receiver's last entry that can match: nothing after its index does, and its term lets the leader skip a whole term
+/// per round trip (thesis §3.5, the optimisation that backtracks by terms).</param>
+public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bool Success, long PrevLogIndex, long MatchIndex, EntryId Hint)
+    : Message(From, To, Term);
+
+/// <summary>Keeps the leader in office, spreads its commit index and confirms reads (thesis §6.4).</summary>
+/// <param name="LeaderCommit">min(commit index, the receiver's known match index): a heartbeat itself verifies nothing. If the receiver's log ends
+/// before this, it has lost entries that it acknowledged, and it stops.</param>
+/// <param name="ReadRound">The confirmation round; 0 for none, and then the heartbeat gets no response.</param>
+/// <param name="EchoedStampMs">The receiver's own monotonic time, from its last heartbeat response, or -1.</param>
+/// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
+/// <param name="CommitAtEcho">The leader's full commit index. The receiver commits as much of it as its log is known to match. It also bounds how stale
+/// the receiver is: once it has applied this, its state is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/> old.</param>
+public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
+    : Message(From, To, Term)
+{
+    /// <summary>A heartbeat that only announces the leader's commit index.</summary>
+    public static Heartbeat OfCommit(NodeId from, NodeId to, long term, long commitIndex)
+        => new(from, to, term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, commitIndex);
+}
+
+/// <summary>The answer to <see cref="Heartbeat"/>.</summary>
+/// <param name="ReadRound">The round of the heartbeat it answers.</param>
+/// <param name="StampMs">The sender's monotonic time when it answered; the leader only echoes it.</param>
+/// <param name="AppliedIndex">The sender's applied index. The leader reports it, and uses it to see that a snapshot has brought the follower far
+/// enough. No commit depends on it.</param>
+public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
+{
+    /// <summary>What the sender has room for.</summary>
+    public Room Room { get; init; } = Room.Enough;
+
+    /// <summary>False if the sender's state is known to be wrong, so that it would refuse to lead.</summary>
+    public bool MayLead { get; init; } = true;
+}
+
+/// <summary>The leader asks a follower that has its whole log to campaign at once (thesis §3.10).</summary>
+public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(From, To, Term);
+
+/// <summary>A follower asks the leader for a read index (thesis §6.4). One request serves any number of waiting reads.</summary>
+public sealed record ReadIndexRequest(NodeId From, NodeId To, long Term, ReadId Id) : Message(From, To, Term);
+
+/// <summary>The answer to <see cref="ReadIndexRequest"/>.</summary>
+/// <param name="Index">The index to wait for, or -1 if the node that was asked does not lead.</param>
+public sealed record ReadIndexResponse(NodeId From, NodeId To, long Term, ReadId Id, long Index) : Message(From, To, Term);
+
+/// <summary>Describes a snapshot.</summary>
+/// <param name="LastIncluded">The last entry it includes, which always ends a batch.</param>
+/// <param name="ClusterTimeMs">The cluster time of that entry's batch.</param>
+/// <param name="Configuration">The configuration as of that entry.</param>
+/// <param name="LengthBytes">The length of the snapshot file.</param>
+public sealed record SnapshotMetadata(EntryId LastIncluded, long ClusterTimeMs, Configuration Configuration, long LengthBytes);
+
+/// <summary>InstallSnapshot of Figure 5.3 of the thesis: one chunk of the snapshot file.</summary>
+public sealed record InstallSnapshot(NodeId From, NodeId To, long Term, SnapshotMetadata Snapshot, long OffsetBytes, ReadOnlyMemory<byte> Data)
+    : Message(From, To, Term)
+{
+    /// <summary>True for the last chunk of the file.</summary>
+    public bool IsLast => OffsetBytes + Data.Length == Snapshot.LengthBytes;
+}
+
+/// <summary>The answer to <see cref="InstallSnapshot"/>. If it reports the whole file's length, the snapshot is installed or was not needed, unless
+/// <see cref="IsChecking"/>.</summary>
+/// <param name="LastIncluded">The snapshot that this answer is about.</param>
+/// <param name="NextOffsetBytes">How much of the file the receiver has without a gap. The sender continues there, even after a lost connection.</param>
+public sealed record InstallSnapshotResponse(NodeId From, NodeId To, long Term, EntryId LastIncluded, long NextOffsetBytes)
+    : Message(From, To, Term)
+{
+    /// <summary>True while the receiver has the whole file but is still checking it: the snapshot is not installed yet.</summary>
+    public bool IsChecking { get; init; }
+}

@@ -1,0 +1,17 @@
+namespace RaftStore.Raft;
+
+/// <summary>The role that a node plays in its term.</summary>
+public enum RaftRole
+{
+    /// <summary>Follows a leader, or waits for one.</summary>
+    Follower,
+
+    /// <summary>Asks whether it could win an election, without raising its term.</summary>
+    PreCandidate,
+
+    /// <summary>Campaigns.</summary>
+    Candidate,
+
+    /// <summary>Leads.</summary>
+    Leader,
+}

@@ -1,0 +1,58 @@
+namespace RaftStore.Raft.Replication;
+
+/// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first: at most <see cref="RaftOptions.MaxInflightBytes"/> bytes,
+/// except for a single larger batch, and at most <see cref="RaftOptions.MaxInflightMessages"/> messages that may still be on their way.</summary>
+/// <remarks>A follower whose disk hangs acknowledges nothing, but it applies what is committed and says so. It still gets new entries until the bytes run
+/// out.</remarks>
+internal sealed class InflightWindow(RaftOptions options)
+{
+    private readonly Queue<(long LastIndex, long Bytes)> _unacknowledged = new();
+    private readonly Queue<long> _onTheWay = new();
+
+    /// <summary>Unacknowledged bytes.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>Unacknowledged messages.</summary>
+    public int Count => _unacknowledged.Count;
+
+    /// <summary>Messages that may not have arrived yet.</summary>
+    public int OnTheWay => _onTheWay.Count;
+
+    /// <summary>The maximum size of the next message in bytes; 0 or less if none may be sent. An empty window allows any size.</summary>
+    public long BytesFree => OnTheWay >= options.MaxInflightMessages ? 0 : options.MaxInflightBytes - Bytes;
+
+    /// <summary>Records that a message with entries up to <paramref name="lastIndex"/> is sent.</summary>
+    public void Add(long lastIndex, long bytes)
+    {
+        _unacknowledged.Enqueue((lastIndex, bytes));
+        _onTheWay.Enqueue(lastIndex);
+        Bytes += bytes;
+    }
+
+    /// <summary>Records that the follower has everything up to <paramref name="index"/>, but perhaps not on its disk.</summary>
+    public void ArrivedTo(long index)
+    {
+        while (_onTheWay.TryPeek(out long first) && first <= index)
+        {
+            _onTheWay.Dequeue();
+        }
+    }
+
+    /// <summary>Records that the follower acknowledged everything up to <paramref name="matchIndex"/>.</summary>
+    public void FreeTo(long matchIndex)
+    {
+        ArrivedTo(matchIndex);
+        while (_unacknowledged.TryPeek(out (long LastIndex, long Bytes) first) && first.LastIndex <= matchIndex)
+        {
+            Bytes -= _unacknowledged.Dequeue().Bytes;
+        }
+    }
+
+    /// <summary>Treats all messages in flight as lost.</summary>
+    public void Clear()
+    {
+        _unacknowledged.Clear();
+        _onTheWay.Clear();
+        Bytes = 0;
+    }
+}

@@ -1,0 +1,236 @@
+using RaftStore.Raft.Log;
+
+namespace RaftStore.Raft.Replication;
+
+/// <summary>What a leader knows about one follower, and how it sends to it.</summary>
+/// <remarks>
+/// Within a state: <see cref="MatchIndex"/> &lt; <see cref="NextIndex"/> ≤ last + 1, and <see cref="NextIndex"/> begins a batch.
+/// Between two states: <see cref="MatchIndex"/> never falls.
+/// <list type="bullet">
+/// <item>Probe → Replicate: the follower accepted a probe, so its log matches up to there.</item>
+/// <item>Replicate → Probe: it refused, or the connection broke.</item>
+/// <item>Probe or Replicate → Snapshot: it needs entries that the log on disk no longer holds.</item>
+/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied enough.</item>
+/// </list>
+/// An open connection loses nothing, however slow it is. So the leader never resends entries just because a follower is silent. It first asks how far the
+/// follower has got, and the answer shows what was lost.
+/// </remarks>
+internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
+{
+    // The outstanding probe: its last entry, or its PrevLog if it carries none, and its bytes of entries. Null before it is sent.
+    private (EntryId Last, long Bytes)? _probe;
+
+    // When the wait for an answer began, and how long to wait before asking for it.
+    private long _awaitedSinceMs;
+    private long _patienceMs = PatienceMinMs(options);
+    private long _leftAtIndex = -1;
+    private long _leftMs;
+    private long _maxTerm = long.MaxValue;
+
+    public NodeId Id { get; } = id;
+
+    public ProgressState State { get; private set; } = ProgressState.Probe;
+
+    /// <summary>matchIndex of Figure 2: the last entry known to be durable there.</summary>
+    public long MatchIndex { get; private set; }
+
+    /// <summary>nextIndex of Figure 2: where the next message begins. In Replicate it runs ahead of the acknowledged entries.</summary>
+    public long NextIndex { get; private set; } = nextIndex;
+
+    /// <summary>While the log on disk is searched for the point where the logs match: the highest term that the entry there can have.</summary>
+    public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
+
+    /// <summary>The last entry sent to it, or the PrevLog of a message without entries: the point it can be asked about.</summary>
+    public EntryId Frontier { get; private set; }
+
+    /// <summary>The entries read for it from the log on disk.</summary>
+    public LogFetchWindow Backlog { get; } = new(options);
+
+    /// <summary>The messages in flight to it in Replicate.</summary>
+    public InflightWindow Inflight { get; } = new(options);
+
+    /// <summary>When it was last heard from in this term, in monotonic milliseconds; -1 if never.</summary>
+    public long LastContactMs { get; set; } = -1;
+
+    /// <summary>When the newest round that it answered began: it followed this leader at least until then. -1 before that.</summary>
+    public long ProvenContactMs { get; set; } = -1;
+
+    /// <summary>The newest confirmation round it answered; 0 for none.</summary>
+    public long AnsweredRound { get; set; }
+
+    /// <summary>The timestamp of its own clock from its last heartbeat response; -1 before that.</summary>
+    public long StampMs { get; set; } = -1;
+
+    /// <summary>The newest commit index that was sent to it. A heartbeat repeats it if that message is lost.</summary>
+    public long SentCommitIndex { get; set; }
+
+    /// <summary>The last applied index it reported.</summary>
+    public long AppliedIndex { get; set; }
+
+    /// <summary>The room it last reported.</summary>
+    public Room Room { get; set; } = Room.Enough;
+
+    /// <summary>False if it last reported that it may not lead.</summary>
+    public bool MayLead { get; set; } = true;
+
+    /// <summary>In Snapshot: entries after this one can be sent.</summary>
+    public long LeastIndex { get; private set; }
+
+    /// <summary>The last entry of the snapshot that it most recently reported as received; 0 before that.</summary>
+    public long SnapshotIndex { get; set; }
+
+    /// <summary>A learner's progress towards a vote; null for a voter.</summary>
+    public CatchUp? CatchUp { get; set; }
+
+    /// <summary>True if a message may be sent now.</summary>
+    public bool CanSend => State switch
+    {
+        ProgressState.Probe => _probe is null,
+        ProgressState.Replicate => Inflight.BytesFree > 0,
+        ProgressState.Snapshot => false,
+        _ => throw new InvalidOperationException($"unknown state {State}"),
+    };
+
+    /// <summary>Records that a message was sent.</summary>
+    /// <param name="last">Its last entry, or its PrevLog if it has none.</param>
+    public void Sent(EntryId last, long bytes, long nowMs)
+    {
+        if (State == ProgressState.Probe)
+        {
+            _probe = (last, bytes);
+            Frontier = last;
+            _awaitedSinceMs = nowMs;
+            return;
+        }
+
+        if (Inflight.Count == 0)
+        {
+            _awaitedSinceMs = nowMs;
+        }
+
+        Inflight.Add(last.Index, bytes);
+        NextIndex = last.Index + 1;
+        Frontier = last;
+    }
+
+    /// <summary>Records that it acknowledged entries up to <paramref name="matchIndex"/>. A late answer changes no index.</summary>
+    public void Accepted(long matchIndex, long nowMs)
+    {
+        bool advanced = matchIndex > MatchIndex;
+        MatchIndex = Math.Max(MatchIndex, matchIndex);
+        Inflight.FreeTo(MatchIndex);
+        if (advanced)
+        {
+            _awaitedSinceMs = nowMs;
+            _patienceMs = PatienceMinMs(options);
+        }
+
+        if (State == ProgressState.Probe && MatchIndex >= NextIndex - 1)
+        {
+            ProbeAccepted(MatchIndex);
+        }
+        else if (State == ProgressState.Snapshot && MatchIndex >= LeastIndex)
+        {
+            State = ProgressState.Replicate;
+            NextIndex = MatchIndex + 1;
+        }
+
+        if (State == ProgressState.Replicate)
+        {
+            NextIndex = Math.Max(NextIndex, MatchIndex + 1);
+        }
+    }
+
+    /// <summary>In Probe: it has applied everything up to <paramref name="entry"/>, so its log matches there, whatever its disk has finished.</summary>
+    /// <param name="unacknowledged">The bytes that it has not acknowledged, as far as this leader knows. They count towards the window again. Otherwise the
+    /// leader would send another window of entries after each lost connection, and all of them would wait for the follower's disk.</param>
+    public void HasApplied(EntryId entry, long unacknowledged)
+    {
+        long index = entry.Index;
+        Frontier = Frontier.Index < index ? entry : Frontier;
+        long bytes = Math.Min(unacknowledged, options.MaxInflightBytes - (_probe?.Bytes ?? 0));
+        if (bytes > 0)
+        {
+            Inflight.Add(index, bytes);
+            Inflight.ArrivedTo(index);
+        }
+
+        ProbeAccepted(index);
+        NextIndex = Math.Max(NextIndex, index + 1);
+    }
+
+    /// <summary>True if the leader has not dealt with this refusal yet; false for a late one. <paramref name="prevLogIndex"/> identifies the refused
+    /// request.</summary>
+    public bool IsRefusalNew(long prevLogIndex) => State switch
+    {
+        ProgressState.Probe => _probe is var (last, _) && (prevLogIndex == NextIndex - 1 || prevLogIndex == last.Index),
+        ProgressState.Replicate => prevLogIndex > MatchIndex && prevLogIndex < NextIndex,
+        _ => false,
+    };
+
+    /// <summary>Probes from <paramref name="nextIndex"/> onwards for the point where the logs match. Messages in flight count as lost.</summary>
+    public void BecomeProbe(long nextIndex)
+    {
+        State = ProgressState.Probe;
+        NextIndex = nextIndex;
+        _maxTerm = long.MaxValue;
+        _probe = null;
+        Inflight.Clear();
+    }
+
+    /// <summary>Starts probing once the log on disk has been searched for the last entry that can match: its index and term do not exceed these.</summary>
+    public void BecomeProbeNotAfter(EntryId highest)
+    {
+        BecomeProbe(highest.Index + 1);
+        _maxTerm = highest.Term;
+        Backlog.Clear();
+    }
+
+    /// <summary>Waits until a snapshot has brought the follower to <paramref name="leastIndex"/>, where the log on disk begins.</summary>
+    public void BecomeSnapshot(long leastIndex)
+    {
+        State = ProgressState.Snapshot;
+        LeastIndex = leastIndex;
+        Backlog.Clear();
+        Inflight.Clear();
+    }
+
+    /// <summary>Records that the entry at <paramref name="index"/> removed it from the cluster.</summary>
+    public void Leaves(long index, long nowMs)
+    {
+        if (_leftAtIndex < 0)
+        {
+            _leftAtIndex = index;
+            _leftMs = nowMs;
+        }
+    }
+
+    /// <summary>True if it has left, and has either applied the entry that removed it or been silent for two election timeouts.</summary>
+    public bool HasGone(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.UpperElectionTimeoutMs);
+
+    /// <summary>True if an answer has been missing for so long that the leader should ask.</summary>
+    public bool IsOverdue(long nowMs) => (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0) && nowMs - _awaitedSinceMs > _patienceMs;
+
+    /// <summary>Records that the follower was asked how far it has got. Until it makes progress, each wait is twice as long as the last.</summary>
+    public void Inquired(long nowMs)
+    {
+        _awaitedSinceMs = nowMs;
+        _patienceMs = Math.Min(2 * _patienceMs, options.UpperElectionTimeoutMs);
+    }
+
+    /// <summary>Resets the wait for an answer to its shortest, because the connection is new.</summary>
+    public void Reconnected() => _patienceMs = PatienceMinMs(options);
+
+    private static long PatienceMinMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
+
+    // The probed point matches. The entries that the probe carried are still in flight.
+    private void ProbeAccepted(long matchIndex)
+    {
+        State = ProgressState.Replicate;
+        if (_probe is var (last, bytes) && last.Index > matchIndex)
+        {
+            Inflight.Add(last.Index, bytes);
+            NextIndex = last.Index + 1;
+        }
+    }
+}

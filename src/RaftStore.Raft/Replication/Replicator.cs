@@ -1,0 +1,418 @@
+using System.Runtime.InteropServices;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Quorum;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Raft.Replication;
+
+/// <summary>Brings the followers' logs up to the leader's: it decides what to send to each one next, and learns from their answers (Figure 2, rules for
+/// leaders; thesis §3.5).</summary>
+internal sealed class Replicator
+{
+    private readonly CoreState _state;
+    private Progress[] _followers = [];
+
+    // The voters in force, and those before the current change; null stands for this node itself.
+    private Progress?[] _voters = [];
+    private Progress?[] _outgoing = [];
+    private long[] _values = [];
+
+    /// <summary>Starts with every follower at the end of the leader's log (Figure 2: nextIndex is initialised to last + 1).</summary>
+    public Replicator(CoreState state)
+    {
+        _state = state;
+        Reconfigure();
+    }
+
+    /// <summary>All nodes that receive entries, except this one, ordered by id: voters, learners, and members that have just left, until they know
+    /// it.</summary>
+    public ReadOnlySpan<Progress> Followers => _followers;
+
+    /// <summary>The follower with that id.</summary>
+    public Progress this[NodeId id] => Find(id) ?? throw new RaftInvariantException($"no follower {id}");
+
+    /// <summary>The follower with that id, or null.</summary>
+    public Progress? Find(NodeId id)
+    {
+        foreach (Progress follower in _followers)
+        {
+            if (follower.Id == id)
+            {
+                return follower;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Adopts the configuration in force. New members are probed from the end of the log. Members that left keep receiving entries until they
+    /// have applied the one that removed them.</summary>
+    public void Reconfigure()
+    {
+        Configuration configuration = _state.Configuration;
+        var followers = new List<Progress>();
+        foreach (Member member in configuration.Members)
+        {
+            if (member.Id != _state.Id)
+            {
+                Progress follower = Find(member.Id) ?? new Progress(member.Id, _state.Options, _state.Log.Last.Index + 1);
+                follower.CatchUp = configuration.IsVoter(member.Id) ? null : follower.CatchUp
+                    ?? new CatchUp(_state.Options, _state.Log.Last.Index, _state.NowMs);
+                followers.Add(follower);
+            }
+        }
+
+        foreach (Progress old in _followers)
+        {
+            if (!configuration.IsMember(old.Id))
+            {
+                old.Leaves(_state.ConfigurationIndex, _state.NowMs);
+                followers.Add(old);
+            }
+        }
+
+        _followers = [.. followers.OrderBy(follower => follower.Id)];
+        _voters = [.. configuration.VoterIds.Select(Find)];
+        _outgoing = [.. configuration.OutgoingIds.Select(Find)];
+        _values = new long[Math.Max(_voters.Length, _outgoing.Length)];
+    }
+
+    /// <summary>Forgets members that have left and know it, or do not answer.</summary>
+    public void ForgetGone()
+    {
+        foreach (Progress follower in _followers)
+        {
+            if (follower.HasGone(_state.NowMs))
+            {
+                _followers = [.. _followers.Where(one => !one.HasGone(_state.NowMs))];
+                return;
+            }
+        }
+    }
+
+    /// <summary>The highest index that is durable on a majority, including this node's own disk if it votes; while voters change, on both majorities.</summary>
+    public long DurableOnMajority() => ReachedByMajority(_state.Durability.DurableIndex, static follower => follower.MatchIndex);
+
+    /// <summary>The highest value that a majority of the voters has reached, and a majority of the outgoing voters too if there are any.</summary>
+    /// <param name="own">This node's value; it counts if the node votes.</param>
+    /// <param name="value">Gives a follower's value.</param>
+    public long ReachedByMajority(long own, Func<Progress, long> value)
+    {
+        long reached = Reached(_voters, own, value);
+        return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
+    }
+
+    /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has answered lately and has
+    /// nearly all entries, because the ones it lacks will use up the room that it reports.</summary>
+    public bool HasRoomOnMajority()
+    {
+        bool isSomebodyFull = !_state.Room.InLog;
+        foreach (Progress follower in _followers)
+        {
+            isSomebodyFull |= !follower.Room.InLog;
+        }
+
+        return !isSomebodyFull || ReachedByMajority(_state.Room.InLog ? 1 : 0, HasRoom) > 0;
+    }
+
+    /// <summary>Sends every follower as much as its state and window allow.</summary>
+    public void SendEntries()
+    {
+        foreach (Progress follower in _followers)
+        {
+            while (follower.CanSend && (follower.State == ProgressState.Probe || follower.NextIndex <= _state.Log.Last.Index))
+            {
+                if (!TrySend(follower))
+                {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// <summary>Tells the followers that the last entry is committed. While later entries follow, their messages carry the commit index, or their own commit
+    /// is announced; so a busy leader sends nothing here.</summary>
+    public void AnnounceCommit()
+    {
+        if (_state.CommitIndex < _state.Log.Last.Index)
+        {
+            return;
+        }
+
+        foreach (Progress follower in _followers)
+        {
+            if (follower.SentCommitIndex < _state.CommitIndex && follower.Frontier == _state.Log.Last)
+            {
+                follower.SentCommitIndex = _state.CommitIndex;
+                _state.Output.Send(Heartbeat.OfCommit(_state.Id, follower.Id, _state.Term, _state.CommitIndex));
+            }
+        }
+    }
+
+    /// <summary>Handles an answer to AppendEntries.</summary>
+    /// <returns>False if no honest follower could have sent it.</returns>
+    public bool Answered(AppendEntriesResponse response)
+    {
+        Progress follower = this[response.From];
+        RaftLog log = _state.Log;
+        if (response.Success)
+        {
+            if (response.MatchIndex > log.Last.Index
+                || (response.MatchIndex > log.Base.Index && log.LastBoundary(response.MatchIndex, long.MaxValue)?.Index != response.MatchIndex))
+            {
+                return false;
+            }
+
+            follower.Accepted(response.MatchIndex, _state.NowMs);
+            return true;
+        }
+
+        if (follower.IsRefusalNew(response.PrevLogIndex))
+        {
+            BackUp(follower, response);
+        }
+
+        return true;
+    }
+
+    /// <summary>Asks a live follower how far it has got if an answer is overdue. Probes a follower that has meanwhile got what it needed from a
+    /// snapshot.</summary>
+    public void Revive(Progress follower)
+    {
+        if (follower.State == ProgressState.Snapshot)
+        {
+            if (follower.AppliedIndex >= follower.LeastIndex)
+            {
+                Probe(follower);
+            }
+        }
+        else
+        {
+            if (follower.State == ProgressState.Probe)
+            {
+                GoOnAfterApplied(follower);
+            }
+
+            if (follower.IsOverdue(_state.NowMs))
+            {
+                Inquire(follower);
+            }
+        }
+    }
+
+    /// <summary>Called when the connection to a follower broke or is new: entries in flight are lost. A snapshot's sender continues by itself.</summary>
+    public void Reconnected(Progress follower)
+    {
+        if (follower.State != ProgressState.Snapshot)
+        {
+            follower.Reconnected();
+            Probe(follower);
+        }
+    }
+
+    /// <summary>Searches again for the point where the logs match. Messages in flight count as lost.</summary>
+    public void Probe(Progress follower)
+    {
+        switch (follower.State)
+        {
+            case ProgressState.Probe:
+                // Probe again from the same point.
+                follower.BecomeProbe(follower.NextIndex);
+                break;
+            case ProgressState.Replicate:
+                // After the last entry it acknowledged.
+                follower.BecomeProbe(follower.MatchIndex + 1);
+                break;
+            case ProgressState.Snapshot:
+                // After the snapshot, or after the entry it reports as applied: a guess that its answer confirms or corrects.
+                ProbeNotAfter(follower, new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue));
+                break;
+            default:
+                throw new InvalidOperationException($"unknown state {follower.State}");
+        }
+    }
+
+    /// <summary>Called when entries requested from the log on disk have arrived, or are gone.</summary>
+    public void Take(Backlog backlog)
+    {
+        if (Find(backlog.Request.Follower) is not { } follower || !follower.Backlog.TryTake(backlog))
+        {
+            return;
+        }
+
+        if (backlog.Before is not EntryId before)
+        {
+            follower.BecomeSnapshot(backlog.LogBaseIndex);
+            _state.Output.Gathered.SnapshotsWanted.Add(follower.Id);
+        }
+        else if (follower is { State: ProgressState.Probe, CanSend: true } && follower.NextIndex == backlog.Request.NotAfter.Index + 1)
+        {
+            follower.BecomeProbe(Math.Max(before.Index, follower.MatchIndex) + 1);
+        }
+    }
+
+    // If a follower has applied what comes before its next entries, the logs match there. While its disk hangs this is the only sign: it cannot
+    // acknowledge the probe.
+    private void GoOnAfterApplied(Progress follower)
+    {
+        long applied = follower.AppliedIndex;
+        if (applied >= follower.NextIndex - 1 && _state.Log.LastBoundary(applied, long.MaxValue) is { } boundary && boundary.Index == applied)
+        {
+            follower.HasApplied(boundary, follower.MatchIndex > 0 ? BytesBetween(follower.MatchIndex, applied) : 0);
+        }
+    }
+
+    private long BytesBetween(long after, long last)
+    {
+        RaftLog log = _state.Log;
+        long bytes = 0;
+        for (int place = log.Count - 1; place >= 0 && log[place].FirstIndex > after; place--)
+        {
+            bytes += log[place].LastIndex <= last ? log[place].LengthBytes : 0;
+        }
+
+        return bytes;
+    }
+
+    private long HasRoom(Progress follower)
+    {
+        bool hasAnswered = _state.NowMs - follower.LastContactMs <= 3L * _state.Options.HeartbeatIntervalMs;
+        return follower.Room.InLog && hasAnswered && !LacksMoreThan(_state.Options.MaxInflightBytes, follower) ? 1 : 0;
+    }
+
+    private bool LacksMoreThan(long bytes, Progress follower)
+    {
+        RaftLog log = _state.Log;
+        if (follower.MatchIndex < log.Base.Index)
+        {
+            return true;
+        }
+
+        for (int place = log.Count - 1; place >= 0 && log[place].FirstIndex > follower.MatchIndex && bytes >= 0; place--)
+        {
+            bytes -= log[place].LengthBytes;
+        }
+
+        return bytes < 0;
+    }
+
+    private long Reached(Progress?[] voters, long own, Func<Progress, long> value)
+    {
+        for (int i = 0; i < voters.Length; i++)
+        {
+            _values[i] = voters[i] is { } follower ? value(follower) : own;
+        }
+
+        return Majority.Reached(_values.AsSpan(0, voters.Length));
+    }
+
+    // The follower named its last entry that can match. The leader moves to its own last entry whose index and term do not exceed that one. Each round
+    // skips a whole term of one of the logs (thesis §3.5).
+    private void BackUp(Progress follower, AppendEntriesResponse refusal)
+        => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
+
+    private void ProbeNotAfter(Progress follower, EntryId highest)
+    {
+        RaftLog log = _state.Log;
+        EntryId? agreed = log.LastBoundary(highest.Index, highest.Term);
+        if (agreed is null && follower.MatchIndex < Math.Min(highest.Index, log.Base.Index))
+        {
+            // It is older than the entries in memory, so look for it in the log on disk.
+            follower.BecomeProbeNotAfter(new EntryId(Math.Min(highest.Index, log.Base.Index - 1), highest.Term));
+            return;
+        }
+
+        follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
+    }
+
+    // A request without entries, sent after everything else. A success acknowledges all of it, and a refusal leads back to what was lost. On a slow
+    // link, where everything is still in flight, the question costs a hundred bytes and nothing is sent twice.
+    private void Inquire(Progress follower)
+    {
+        _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));
+        follower.Inquired(_state.NowMs);
+    }
+
+    // The log in memory, or the piece that was read from disk for this follower. Null if that must be read first.
+    private RaftLog? LogFor(Progress follower)
+    {
+        RaftLog log = _state.Log;
+        if (follower.NextIndex > log.Base.Index)
+        {
+            follower.Backlog.Clear();
+            return log;
+        }
+
+        RaftLog? piece = follower.Backlog.From(follower.NextIndex);
+        if (piece is null)
+        {
+            Want(follower, new EntryId(follower.NextIndex - 1, follower.MaxTerm));
+        }
+        else if (follower.Backlog.IsLow && piece.Last.Index < log.Base.Index)
+        {
+            Want(follower, piece.Last);
+        }
+
+        return piece;
+    }
+
+    private void Want(Progress follower, EntryId notAfter)
+    {
+        if (follower.Backlog.Ask(follower.Id, _state.Term, notAfter, _state.Log.Base.Index) is { } request)
+        {
+            _state.Output.Gathered.BacklogWanted.Add(request);
+        }
+    }
+
+    private bool TrySend(Progress follower)
+    {
+        if (LogFor(follower) is not { } log)
+        {
+            return false;
+        }
+
+        int place = log.PlaceOf(follower.NextIndex);
+        EntryId prev = place == 0 ? log.Base : log[place - 1].Last;
+        Invariant.Check(prev.Index == follower.NextIndex - 1, $"no batch begins at the next index {follower.NextIndex} of {follower.Id}");
+        int count = CountThatFits(log, follower, place, out long bytes);
+        if (count == 0 && place < log.Count)
+        {
+            return false;
+        }
+
+        var batches = new EntryBatch[count];
+        for (int i = 0; i < count; i++)
+        {
+            batches[i] = log[place + i];
+        }
+
+        _state.Output.Send(new AppendEntries(
+            _state.Id, follower.Id, _state.Term, prev, ImmutableCollectionsMarshal.AsImmutableArray(batches), _state.CommitIndex));
+        follower.Sent(count == 0 ? prev : batches[^1].Last, bytes, _state.NowMs);
+        follower.SentCommitIndex = _state.CommitIndex;
+        return true;
+    }
+
+    private int CountThatFits(RaftLog log, Progress follower, int place, out long bytes)
+    {
+        long room = Math.Min(_state.Options.MaxAppendBytes, follower.Inflight.BytesFree);
+        int count = 0;
+        bytes = 0;
+        while (place + count < log.Count)
+        {
+            int length = log[place + count].LengthBytes;
+            bool fits = count > 0 ? bytes + length <= room : follower.Inflight.Count == 0 || length <= follower.Inflight.BytesFree;
+            if (!fits)
+            {
+                break;
+            }
+
+            bytes += length;
+            count++;
+        }
+
+        return count;
+    }
+}

@@ -1,0 +1,249 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Raft.State;
+
+/// <summary>The state a node has in every role: Figure 2's state on all servers, and the work that follows from each change. Roles change it only through
+/// these methods, so every change gets written to disk.</summary>
+internal sealed class CoreState
+{
+    private readonly ConfigurationLog _configurations;
+
+    public CoreState(RaftOptions options, RaftInitialState initial)
+    {
+        Options = options;
+        _configurations = new ConfigurationLog(initial.Base.Index, initial.Configuration);
+        HardState = initial.HardState;
+        NowMs = initial.NowMs;
+        Log = new RaftLog(initial.Base, initial.BaseClusterTimeMs, options.CatchUpBytes);
+        foreach (EntryBatch batch in initial.Batches)
+        {
+            Log.Append(batch);
+            _configurations.Appended(batch);
+        }
+
+        Invariant.Check(Log.Last.Term <= HardState.Term, $"the log ends in {Log.Last}, above the durable term {HardState.Term}");
+        Durability = new DurabilityTracker(Log.Last.Index);
+        Output = new ReadyBuilder(Durability, Log.Last.Index);
+        CommitIndex = initial.Base.Index;
+        CommitTo(initial.CommitIndex);
+        Freshness = new Freshness(initial.NowMs);
+        LeaderSeenMs = initial.NowMs;
+        Invariant.Check(initial.Applied.Index <= CommitIndex, $"entry {initial.Applied} is applied, but only {CommitIndex} is committed");
+        if (initial.Applied.Index > Log.AppliedIndex)
+        {
+            ApplyTo(initial.Applied.Index);
+        }
+
+        Election = new ElectionTimer(options, this);
+    }
+
+    public RaftOptions Options { get; }
+
+    public NodeId Id => Options.Id;
+
+    /// <summary>The members in force: those of the last configuration in the log, committed or not.</summary>
+    public Configuration Configuration => _configurations.Current;
+
+    /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
+    public long ConfigurationIndex => _configurations.CurrentIndex;
+
+    /// <summary>True if this node has a vote in the configuration in force.</summary>
+    public bool IsVoter => Configuration.IsVoter(Id);
+
+    /// <summary>True if this node may campaign: it has a vote, or it may hold the only log that can win an election. A node without a vote does not
+    /// count itself, and hands over as soon as it can.</summary>
+    public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
+
+    // The last configuration it knows to be committed gave it a vote, and the one that removes it is not committed (thesis §4.2.2 and its Figure 4.6).
+    private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
+
+    // This is a learner, and its log may be newer than the voters' logs. If a voter already has the learner's promotion in its log, uncommitted, it needs the
+    // learner's vote, but the learner votes for no older log. If the voters could elect one of themselves, they would have done so by now.
+    private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id);
+
+    public HardState HardState { get; private set; }
+
+    public long Term => HardState.Term;
+
+    public RaftLog Log { get; }
+
+    public DurabilityTracker Durability { get; }
+
+    /// <summary>The work to do next, outside the core.</summary>
+    public ReadyBuilder Output { get; }
+
+    public Freshness Freshness { get; }
+
+    public ElectionTimer Election { get; }
+
+    /// <summary>The last entry known to be committed; always the end of a batch, and never past the last entry.</summary>
+    public long CommitIndex { get; private set; }
+
+    /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
+    public long NowMs { get; set; }
+
+    /// <summary>When this node last heard its leader, or last led with a quorum, in monotonic milliseconds. Until either happens, its start time.</summary>
+    public long LeaderSeenMs { get; set; }
+
+    /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
+    public bool IsLongWithoutLeader => NowMs - LeaderSeenMs > 2L * Options.UpperElectionTimeoutMs;
+
+    /// <summary>False while this node may neither campaign nor lead.</summary>
+    public bool MayLead { get; set; } = true;
+
+    /// <summary>Why this node last stopped leading. While it leads: the reason to report if another node takes over now.</summary>
+    public StepDownReason StepDownReason { get; set; }
+
+    /// <summary>What this node has room for.</summary>
+    public Room Room { get; set; } = Room.Enough;
+
+    /// <summary>While true, nothing is handed out to be applied.</summary>
+    public bool KeepsCommitted { get; set; }
+
+    /// <summary>How many messages were dropped because they made no sense.</summary>
+    public long DroppedMessages { get; set; }
+
+    /// <summary>True if this node's own disk has been silent for so long that the node cannot lead or usefully be elected: it could not even make its
+    /// vote durable.</summary>
+    public bool IsDiskStuck => Durability.SilentSinceMs is >= 0 and long since && NowMs - since > Options.UpperElectionTimeoutMs;
+
+    /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
+    public long Truncations { get; private set; }
+
+    /// <summary>Moves to a higher term, in which this node has not voted yet.</summary>
+    public void RaiseTerm(long term)
+    {
+        Invariant.Check(term > Term, $"the term cannot change from {Term} to {term}");
+        Persist(new HardState(term, NodeId.None));
+    }
+
+    /// <summary>Gives this node's vote of the current term (thesis §3.4: first come, first served, one per term).</summary>
+    public void Vote(NodeId candidate)
+    {
+        Invariant.Check(HardState.VotedFor.IsNone || HardState.VotedFor == candidate, $"a second vote in term {Term}: {HardState.VotedFor}, then {candidate}");
+        if (HardState.VotedFor != candidate)
+        {
+            Persist(HardState with { VotedFor = candidate });
+        }
+    }
+
+    /// <summary>Appends a batch to the log; the next request writes it.</summary>
+    public void Append(EntryBatch batch)
+    {
+        Invariant.Check(batch.Term <= Term, $"a batch of term {batch.Term} cannot be appended in term {Term}");
+        Log.Append(batch);
+        _configurations.Appended(batch);
+        Output.Persist(batch);
+    }
+
+    /// <summary>Removes the entries from <paramref name="index"/> onwards, because they conflict with the leader's.</summary>
+    /// <exception cref="RaftInvariantException">One of them is committed.</exception>
+    public void TruncateFrom(long index)
+    {
+        Invariant.Check(index > CommitIndex, $"entries from {index} onwards cannot be removed: {CommitIndex} is committed");
+        Truncations++;
+        Log.TruncateFrom(index);
+        _configurations.TruncatedFrom(index);
+        Durability.Truncated(index);
+        Output.Truncate(index);
+    }
+
+    /// <summary>Marks entries up to <paramref name="index"/> committed. A lower value changes nothing. If the index is past the last entry or inside a
+    /// batch, the last batch that ends before it counts.</summary>
+    /// <remarks>Only the leader of the current term may pass an index it counted itself (thesis §3.6.2).</remarks>
+    public void CommitTo(long index)
+    {
+        if (index > CommitIndex)
+        {
+            CommitIndex = Math.Max(CommitIndex, Log.LastBoundary(index, long.MaxValue)?.Index ?? 0);
+        }
+    }
+
+    /// <summary>True if <paramref name="id"/> is a member in any configuration that this node knows, in force or not, unless it <see cref="IsRemoved"/>.
+    /// </summary>
+    public bool Knows(NodeId id) => _configurations.Knows(id) && !IsRemoved(id);
+
+    /// <summary>True if the entry that removed that member is committed. A majority has that entry, so the member can win no further election.</summary>
+    public bool IsRemoved(NodeId id) => ConfigurationAt(CommitIndex).WasRemoved(id);
+
+    /// <summary>The configuration after that entry, which must not be below the applied one.</summary>
+    public Configuration ConfigurationAt(long index) => _configurations.At(index);
+
+    /// <summary>The batch after that entry, if it may be applied. Otherwise null.</summary>
+    /// <remarks>Committed is enough: a majority has the entry on disk, so it can never be truncated, even if this node's own disk loses it in a crash.
+    /// What this node tells others that it has still depends on its own disk.</remarks>
+    public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !KeepsCommitted ? Log[Log.PlaceOf(afterIndex + 1)] : null;
+
+    /// <summary>Records that the disk has finished that request and all before it.</summary>
+    public void Persisted(PersistToken token)
+    {
+        Durability.Persisted(token, NowMs);
+        Log.Evict(Durability.DurableIndex);
+    }
+
+    /// <summary>Records that everything up to <paramref name="index"/>, the end of a batch, is applied, or is in a state that replaced the applied
+    /// one.</summary>
+    /// <param name="replicatedIndex">The last entry that no follower needs from this node; 0 if that is not known.</param>
+    public void ApplyTo(long index, long replicatedIndex = 0)
+    {
+        Invariant.Check(index <= CommitIndex, $"applied up to {index}, but only {CommitIndex} is committed");
+        Log.ApplyTo(index);
+        Log.Evict(Durability.DurableIndex, replicatedIndex);
+        _configurations.AppliedTo(index);
+        Freshness.Applied(index);
+    }
+
+    /// <summary>Replaces the applied state with a durable snapshot of the entries up to <paramref name="last"/>, which are all committed.</summary>
+    public void ReplaceState(EntryId last)
+    {
+        Invariant.Check(last.Index >= Log.AppliedIndex, $"the new state ends at {last}, before the applied entry {Log.AppliedIndex}");
+        Invariant.Check(last.Index <= CommitIndex, $"the new state ends at {last}, but only {CommitIndex} is committed");
+        Invariant.Check(Log.HoldsBoundary(last), $"the new state ends at {last}, which does not end a batch of this log");
+        Cover(last.Index);
+        if (last.Index > Log.AppliedIndex)
+        {
+            ApplyTo(last.Index);
+        }
+    }
+
+    /// <summary>Replaces everything up to a snapshot's last entry with the snapshot.</summary>
+    /// <returns>True if the log did not hold that entry and was discarded; false if its suffix stays.</returns>
+    public bool Install(SnapshotMetadata snapshot)
+    {
+        EntryId last = snapshot.LastIncluded;
+        bool keepsSuffix = Log.HoldsBoundary(last);
+        _configurations.Installed(last.Index, snapshot.Configuration, keepsSuffix);
+        if (keepsSuffix)
+        {
+            Log.ApplyTo(last.Index);
+            Cover(last.Index);
+        }
+        else
+        {
+            // What is still being written belongs to the discarded log and may not count (thesis §5.3).
+            Truncations++;
+            Durability.Truncated(last.Index + 1);
+            Durability.Covered(last.Index);
+            Log.Reset(last, snapshot.ClusterTimeMs);
+            Output.Reset(last);
+        }
+
+        CommitIndex = last.Index;
+        return !keepsSuffix;
+    }
+
+    // A durable snapshot has everything up to that entry, so the log on disk need not.
+    private void Cover(long index)
+    {
+        Durability.Covered(index);
+        Log.Evict(Durability.DurableIndex);
+    }
+
+    private void Persist(HardState hardState)
+    {
+        HardState = hardState;
+        Output.Persist(hardState);
+    }
+}

@@ -1,0 +1,41 @@
+namespace RaftStore.Raft.State;
+
+/// <summary>Decides when a node without a leader campaigns. Every timeout is drawn again, so that split votes do not repeat (thesis §3.4).</summary>
+internal sealed class ElectionTimer(RaftOptions options, CoreState state)
+{
+    /// <summary>How many times in a row a node without room lets the others go first. If no node has room, one must still lead.</summary>
+    private const int MaxYields = 2;
+
+    private readonly Prng _prng = new(options.Seed);
+    private int _yields;
+    private long _deadlineMs = long.MaxValue;
+
+    /// <summary>True once the timeout has passed.</summary>
+    public bool IsDue => state.NowMs >= _deadlineMs;
+
+    /// <summary>Starts a new timeout, between the lower and the upper election timeout.</summary>
+    public void Reset()
+    {
+        _yields = 0;
+        Wait();
+    }
+
+    /// <summary>Waits for one more timeout, so that another node may campaign first.</summary>
+    /// <returns>False if it has already done so often enough.</returns>
+    public bool TryYield()
+    {
+        if (_yields == MaxYields)
+        {
+            return false;
+        }
+
+        _yields++;
+        Wait();
+        return true;
+    }
+
+    /// <summary>Ends the timeout at once: a cluster of one has nobody to wait for.</summary>
+    public void MakeDue() => _deadlineMs = state.NowMs;
+
+    private void Wait() => _deadlineMs = state.NowMs + _prng.NextBetween(options.LowerElectionTimeoutMs, options.UpperElectionTimeoutMs);
+}

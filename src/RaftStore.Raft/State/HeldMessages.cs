@@ -1,0 +1,63 @@
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Raft.State;
+
+/// <summary>Holds messages until this node's disk has finished the write they wait for. The code that carries out a <see cref="Ready"/> keeps one of
+/// these for <see cref="Ready.MessagesAfterPersist"/>. One thread at a time.</summary>
+/// <param name="send">Sends a message.</param>
+public sealed class HeldMessages(Action<Message> send)
+{
+    /// <summary>Maximum number of held messages. So many pile up only if the disk hangs. Then each new one replaces the newest: nearly all are
+    /// acknowledgements, and each also covers the earlier ones.</summary>
+    public const int MaxCount = 256;
+
+    private readonly List<HeldMessage> _held = [];
+    private PersistToken _durable;
+
+    /// <summary>The number of messages waiting for the disk.</summary>
+    public int Count => _held.Count;
+
+    /// <summary>Sends the message once its write is durable, or now if it already is.</summary>
+    public void Add(HeldMessage held)
+    {
+        if (held.After.Value <= _durable.Value)
+        {
+            send(held.Message);
+        }
+        else if (_held.Count < MaxCount)
+        {
+            _held.Add(held);
+        }
+        else
+        {
+            _held[^1] = held;
+        }
+    }
+
+    /// <summary>Sends the messages that waited for this write or an earlier one. Call it once the write is durable. Answers from a term that has since ended
+    /// are dropped: the entries they acknowledge may have been replaced, and a vote may never have been written.</summary>
+    public void Persisted(PersistToken token, long currentTerm)
+    {
+        if (token.Value <= _durable.Value)
+        {
+            return;
+        }
+
+        _durable = token;
+        int kept = 0;
+        for (int i = 0; i < _held.Count; i++)
+        {
+            HeldMessage held = _held[i];
+            if (held.After.Value > token.Value)
+            {
+                _held[kept++] = held;
+            }
+            else if (held.Message.Term >= currentTerm)
+            {
+                send(held.Message);
+            }
+        }
+
+        _held.RemoveRange(kept, _held.Count - kept);
+    }
+}

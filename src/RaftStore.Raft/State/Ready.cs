@@ -1,0 +1,85 @@
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Raft.State;
+
+/// <summary>One piece of work for the log writer. Requests are carried out in the order they were given, and the parts of each in the order listed
+/// here. The hard state is durable before any entry of its term.</summary>
+public sealed class PersistRequest
+{
+    /// <summary>Passed to <see cref="Core.RaftNode.Persisted"/> once everything below is durable.</summary>
+    public required PersistToken Token { get; init; }
+
+    /// <summary>The term and vote to make durable, or null if they have not changed.</summary>
+    public HardState? HardState { get; init; }
+
+    /// <summary>Set if a snapshot was installed and this log does not hold its last entry: everything is discarded, and the log continues after this
+    /// entry.</summary>
+    public EntryId? ResetTo { get; init; }
+
+    /// <summary>Entries from this index onwards conflict with the leader's. Remove them before appending <see cref="Batches"/>.</summary>
+    public long? TruncateFrom { get; init; }
+
+    /// <summary>Consecutive sealed batches to append.</summary>
+    public IReadOnlyList<EntryBatch> Batches { get; init; } = [];
+
+    /// <summary>The commit index when the request was made. It is a hint that lets a restarted node serve stale reads at once; losing it does no
+    /// harm.</summary>
+    public long CommitIndex { get; init; }
+}
+
+/// <summary>A read with a confirmed index: it may be served once that index is applied.</summary>
+public readonly record struct ConfirmedRead(ReadId Id, long Index);
+
+/// <summary>A read whose index could not be confirmed.</summary>
+public readonly record struct FailedRead(ReadId Id);
+
+/// <summary>A message that waits for the disk, and the request that must finish before it is sent.</summary>
+public readonly record struct HeldMessage(PersistToken After, Message Message);
+
+/// <summary>One batch of work, with its parts in the order they must be done. The node reuses this object, so it is valid only until the next
+/// <see cref="Core.RaftNode.TakeReady"/>. Never null, but empty if there is nothing to do.</summary>
+public sealed class Ready
+{
+    /// <summary>Give this to the log writer and do not wait for it; null if nothing needs the disk.</summary>
+    public PersistRequest? Persist { get; internal set; }
+
+    /// <summary>Send these now, before anything in <see cref="Persist"/> is durable.</summary>
+    public List<Message> Messages { get; } = [];
+
+    /// <summary>Send these only once the request they name is durable: <see cref="Persist"/>, or an earlier one whose term and vote are not on disk
+    /// yet. <see cref="HeldMessages"/> keeps them until then.</summary>
+    public List<HeldMessage> MessagesAfterPersist { get; } = [];
+
+    /// <summary>Reads that may be served once their index is applied.</summary>
+    public List<ConfirmedRead> ConfirmedReads { get; } = [];
+
+    /// <summary>Reads that failed. To retry, ask again with a new id.</summary>
+    public List<FailedRead> FailedReads { get; } = [];
+
+    /// <summary>Entries that followers lack and that are no longer in memory. Read them from the log on disk, off the pump's thread, and pass them to
+    /// <see cref="Core.RaftNode.Take"/>.</summary>
+    public List<LogFetchRequest> BacklogWanted { get; } = [];
+
+    /// <summary>Followers that need an entry which the log on disk no longer has either. Send them a snapshot.</summary>
+    public List<NodeId> SnapshotsWanted { get; } = [];
+
+    /// <summary>Snapshot chunks whose term and index were checked, for the code that assembles the file.</summary>
+    public List<InstallSnapshot> SnapshotChunks { get; } = [];
+
+    /// <summary>True if there is nothing to do.</summary>
+    public bool IsEmpty => Persist is null && Messages.Count == 0 && MessagesAfterPersist.Count == 0 && ConfirmedReads.Count == 0
+        && FailedReads.Count == 0 && BacklogWanted.Count == 0 && SnapshotsWanted.Count == 0 && SnapshotChunks.Count == 0;
+
+    internal void Clear()
+    {
+        Persist = null;
+        Messages.Clear();
+        MessagesAfterPersist.Clear();
+        ConfirmedReads.Clear();
+        FailedReads.Clear();
+        BacklogWanted.Clear();
+        SnapshotsWanted.Clear();
+        SnapshotChunks.Clear();
+    }
+}
