@@ -76,7 +76,7 @@ public enum KvStatus : byte
 /// <summary>What the holder of a lease must know.</summary>
 /// <param name="Id">The lease's id.</param>
 /// <param name="TtlMs">Its time to live in milliseconds.</param>
-public readonly record struct LeaseTerms(long Id, long TtlMs);
+public readonly record struct LeaseGrant(long Id, long TtlMs);
 
 /// <summary>The result of a command, for its proposer.</summary>
 /// <param name="Status">How it ended.</param>
@@ -141,7 +141,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     public bool HasDeferred => _deferred is not null || Parts.Any(part => part.HasDeferred);
 
     /// <summary>For a lease that was granted or renewed.</summary>
-    public LeaseTerms? Lease { get; init; }
+    public LeaseGrant? Lease { get; init; }
 
     /// <summary>The length of the encoded result in bytes.</summary>
     public long EncodedBytes
@@ -224,7 +224,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
         ReadOnlySpan<byte> header = source;
         source = source[HeaderBytes..];
-        LeaseTerms? lease = null;
+        LeaseGrant? lease = null;
         if (header[3] == 1)
         {
             if (source.Length < LeaseBytes)
@@ -232,7 +232,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
                 return false;
             }
 
-            lease = new LeaseTerms(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
+            lease = new LeaseGrant(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
             source = source[LeaseBytes..];
         }
 

@@ -24,13 +24,13 @@ public sealed class KvSetting
     private readonly Func<KvLimits, long> _read;
     private readonly Func<KvLimits, long, KvLimits> _write;
 
-    private KvSetting(int id, string name, KvSettingUnit unit, long least, long most, Func<KvLimits, long> read, Func<KvLimits, long, KvLimits> write)
+    private KvSetting(int id, string name, KvSettingUnit unit, long min, long max, Func<KvLimits, long> read, Func<KvLimits, long, KvLimits> write)
     {
         Id = id;
         Name = name;
         Unit = unit;
-        Least = least;
-        Most = most;
+        Min = min;
+        Max = max;
         _read = read;
         _write = write;
     }
@@ -68,10 +68,10 @@ public sealed class KvSetting
     public KvSettingUnit Unit { get; }
 
     /// <summary>The smallest allowed value.</summary>
-    public long Least { get; }
+    public long Min { get; }
 
     /// <summary>The largest allowed value.</summary>
-    public long Most { get; }
+    public long Max { get; }
 
     /// <summary>True if it may also be <see cref="KvLimits.None"/>.</summary>
     public bool AllowsNone { get; private init; }
@@ -97,7 +97,7 @@ public sealed class KvSetting
     }
 
     /// <summary>True if the setting may have that value.</summary>
-    public bool Allows(long value) => (value >= Least && value <= Most) || (AllowsNone && value == KvLimits.None);
+    public bool Allows(long value) => (value >= Min && value <= Max) || (AllowsNone && value == KvLimits.None);
 
     /// <summary>The rules that must be in force before that value is proposed, because older builds cannot read it.</summary>
     public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > HardLimits.MaxKeyBytesBeforeV4 ? RulesVersion.V4

@@ -10,7 +10,7 @@ public enum AdminResult
     Done = 0,
 
     /// <summary>There was nothing to do.</summary>
-    AlreadySo = 1,
+    Unchanged = 1,
 
     /// <summary>No leader was found in time, or an earlier change did not finish in time. Nothing was changed.</summary>
     TimedOut = 2,

@@ -16,7 +16,7 @@ public sealed record ClusterMemberView(
     Member Member, bool IsVoter, bool IsCaughtUp, long MatchIndex, long AppliedIndex, long LastContactMs, SnapshotTransfer? Snapshot = null)
 {
     /// <summary>Whether it has disk space and memory, according to its last report.</summary>
-    public Room Room { get; init; } = Room.Enough;
+    public Capacity Capacity { get; init; } = Capacity.Enough;
 }
 
 /// <summary>Progress of a snapshot that is being sent to a member.</summary>

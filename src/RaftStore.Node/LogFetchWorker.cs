@@ -74,14 +74,14 @@ public sealed class LogFetchWorker
 
         try
         {
-            LogPiece? piece = _log.Read(request.NotAfter, request.UpTo, request.MaxBytes);
-            _reports.AddEvent(new Backlog(request, piece?.Before, piece?.Batches ?? [], _log.Base.Index));
+            LogSlice? piece = _log.Read(request.NotAfter, request.UpTo, request.MaxBytes);
+            _reports.AddEvent(new LogFetchResponse(request, piece?.Before, piece?.Batches ?? [], _log.Base.Index));
         }
         catch (DataDirectoryException damage)
         {
             // Everything in it is applied, so a snapshot of the state can replace the damaged part.
             _reports.AddEvent(new LogDamaged(request.UpTo, damage.Diagnosis));
-            _reports.AddEvent(new Backlog(request, null, [], request.UpTo));
+            _reports.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }
 
         return true;

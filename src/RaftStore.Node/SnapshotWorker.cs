@@ -23,7 +23,7 @@ public sealed class SnapshotWorker
     private readonly SnapshotSenders _senders;
     private readonly SnapshotReceiver _receiver;
     private readonly SnapshotLoading _loading;
-    private readonly QuarantineMark _quarantine;
+    private readonly QuarantineMarker _quarantine;
     private int _waitingChunks;
     private bool _isPoked;
     private bool _isStopped;
@@ -31,7 +31,7 @@ public sealed class SnapshotWorker
     // Whether a job can continue by itself, as of the last run. Other threads read it under the gate.
     private bool _hasJob;
 
-    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMark quarantine, InputQueue reports)
+    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue reports)
     {
         _quarantine = quarantine;
         _reports = reports;
@@ -241,7 +241,7 @@ public sealed class SnapshotWorker
         }
     }
 
-    private bool TryMark(QuarantineNote note)
+    private bool TryMark(QuarantineInfo note)
     {
         try
         {

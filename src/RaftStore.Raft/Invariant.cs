@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft;
 

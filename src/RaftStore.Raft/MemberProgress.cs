@@ -10,7 +10,7 @@ namespace RaftStore.Raft;
 public readonly record struct MemberProgress(NodeId Id, long MatchIndex, ProgressState State, long LastContactMs, long AppliedIndex, bool IsCaughtUp)
 {
     /// <summary>The room it last reported.</summary>
-    public Room Room { get; init; } = Room.Enough;
+    public Capacity Capacity { get; init; } = Capacity.Enough;
 }
 
 /// <summary>How a leader sends entries to a follower.</summary>

@@ -1,12 +1,10 @@
-using RaftStore.Raft.Protocol;
-
 namespace RaftStore.Raft;
 
 /// <summary>A node's settings, fixed at its start.</summary>
 public sealed class RaftOptions
 {
     /// <summary>The default of <see cref="CatchUpBytes"/>.</summary>
-    public const long CatchUpBytesDefault = 64L << 20;
+    public const long DefaultCatchUpBytes = 64L << 20;
 
     /// <summary>This node's id.</summary>
     public required NodeId Id { get; init; }
@@ -16,10 +14,10 @@ public sealed class RaftOptions
 
     /// <summary>The shortest time without a leader before a follower campaigns, in milliseconds. A leader also steps down after this long without
     /// contact with a quorum, and a follower refuses pre-votes for this long after it heard its leader.</summary>
-    public int LowerElectionTimeoutMs { get; init; } = 1000;
+    public int MinElectionTimeoutMs { get; init; } = 1000;
 
     /// <summary>The longest election timeout, in milliseconds.</summary>
-    public int UpperElectionTimeoutMs { get; init; } = 2000;
+    public int MaxElectionTimeoutMs { get; init; } = 2000;
 
     /// <summary>Time between two heartbeats, in milliseconds.</summary>
     public int HeartbeatIntervalMs { get; init; } = 100;
@@ -28,10 +26,10 @@ public sealed class RaftOptions
     public long MaxUnappliedBytes { get; init; } = 64L << 20;
 
     /// <summary>Bytes of applied entries kept in memory for followers that are behind. Older entries are read from the log on disk.</summary>
-    public long CatchUpBytes { get; init; } = CatchUpBytesDefault;
+    public long CatchUpBytes { get; init; } = DefaultCatchUpBytes;
 
     /// <summary>Bytes read from the log on disk at a time for a follower: a few milliseconds to read, and to send on a fast network.</summary>
-    public int BacklogBytes { get; init; } = 2 << 20;
+    public int LogFetchBytes { get; init; } = 2 << 20;
 
     /// <summary>Maximum bytes of one AppendEntries message; a larger batch travels alone.</summary>
     public int MaxAppendBytes { get; init; } = 256 << 10;
@@ -52,14 +50,14 @@ public sealed class RaftOptions
             throw new ArgumentException("A node needs an id above 0.");
         }
 
-        if (HeartbeatIntervalMs <= 0 || LowerElectionTimeoutMs <= HeartbeatIntervalMs || UpperElectionTimeoutMs < LowerElectionTimeoutMs)
+        if (HeartbeatIntervalMs <= 0 || MinElectionTimeoutMs <= HeartbeatIntervalMs || MaxElectionTimeoutMs < MinElectionTimeoutMs)
         {
             throw new ArgumentException(
-                $"Heartbeat interval {HeartbeatIntervalMs} ms and election timeouts {LowerElectionTimeoutMs}–{UpperElectionTimeoutMs} ms: each must be "
+                $"Heartbeat interval {HeartbeatIntervalMs} ms and election timeouts {MinElectionTimeoutMs}–{MaxElectionTimeoutMs} ms: each must be "
                     + $"greater than the one before, and the first greater than 0.");
         }
 
-        if (MaxUnappliedBytes <= 0 || CatchUpBytes < 0 || BacklogBytes <= 0 || MaxAppendBytes <= 0 || MaxInflightBytes <= 0 || MaxInflightMessages <= 0
+        if (MaxUnappliedBytes <= 0 || CatchUpBytes < 0 || LogFetchBytes <= 0 || MaxAppendBytes <= 0 || MaxInflightBytes <= 0 || MaxInflightMessages <= 0
             || MaxPendingReads <= 0)
         {
             throw new ArgumentException("Every bound must be above 0; the catch-up window may be 0.");

@@ -13,14 +13,14 @@ public enum StepDownReason
     DiskStuck,
 
     /// <summary>Its disk is full or its memory short, and another voter has room.</summary>
-    NoRoom,
+    NoCapacity,
 
     /// <summary>An operator asked it to hand over.</summary>
     Transfer,
 
     /// <summary>It no longer has a vote.</summary>
-    Voteless,
+    NotVoter,
 
     /// <summary>Its state is known to be wrong.</summary>
-    StateWrong,
+    StateCorrupt,
 }

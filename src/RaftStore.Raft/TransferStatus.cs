@@ -10,7 +10,7 @@ public enum TransferStatus
     NotLeader,
 
     /// <summary>The target already leads.</summary>
-    AlreadyLeads,
+    AlreadyLeader,
 
     /// <summary>Another transfer is in progress.</summary>
     Pending,

@@ -89,16 +89,16 @@ public sealed class DataDirectory : IDisposable
     public string SnapshotPath => DurableFiles.Combine(Path, SnapshotsName);
 
     /// <summary>Marks a node whose state is known to be wrong; it survives a restart.</summary>
-    public QuarantineMark Quarantine => new(_files, Path);
+    public QuarantineMarker Quarantine => new(_files, Path);
 
     /// <summary>Null while the directory is empty.</summary>
     public NodeIdentity? Identity { get; private set; }
 
-    /// <summary>Where a complete replacement for this data directory can be built. It has no effect until <see cref="TakeReplacement"/>.</summary>
+    /// <summary>Where a complete replacement for this data directory can be built. It has no effect until <see cref="CommitReplacement"/>.</summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
     /// <summary>Where the old contents are kept after a cluster with that id has replaced them.</summary>
-    public string AsidePath(ClusterId coming) => DirectoryReplacement.AsidePath(Path, coming);
+    public string ArchivePath(ClusterId coming) => DirectoryReplacement.ArchivePath(Path, coming);
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
     /// <exception cref="StorageIoException">Some of it may still be there; it does no harm.</exception>
@@ -107,7 +107,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>Replaces identity, log and snapshots by those under <see cref="ReplacementPath"/>, and keeps the old ones aside. A crash leaves either
     /// the old or the new: the next <see cref="Open"/> finishes an exchange that had begun.</summary>
     /// <exception cref="StorageIoException">It is not known which of the two is durable.</exception>
-    public void TakeReplacement()
+    public void CommitReplacement()
     {
         DirectoryReplacement.Decide(_files, Path, LockName);
         DirectoryReplacement.Finish(_files, Path, [WalName, SnapshotsName]);
@@ -137,7 +137,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The number with which this directory claims an id when its node joins a cluster. It is drawn once and durable before it is returned. A
     /// node that dies while joining asks again with the same number; a node with a new disk cannot.</summary>
     /// <exception cref="DataDirectoryException">The file that holds it is damaged.</exception>
-    public ulong DrawInstance(Func<ulong> draw)
+    public ulong GetOrCreateInstance(Func<ulong> draw)
     {
         string path = DurableFiles.Combine(Path, InstanceName);
         if (_files.FileExists(path))

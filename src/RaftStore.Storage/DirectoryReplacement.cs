@@ -49,7 +49,7 @@ internal static class DirectoryReplacement
     {
         string identityPath = DurableFiles.Combine(PendingPath(path), IdentityFile.Name);
         ClusterId coming = IdentityFile.Decode(identityPath, DurableFiles.ReadWhole(files, identityPath, IdentityFile.MaxLengthBytes)).Cluster;
-        string aside = AsidePath(path, coming);
+        string aside = ArchivePath(path, coming);
         files.CreateDirectory(aside);
         files.SyncDirectory(path);
         PutMarkAside(files, path, aside);
@@ -60,15 +60,15 @@ internal static class DirectoryReplacement
     }
 
     /// <summary>Where the old contents are kept after that cluster has replaced them.</summary>
-    internal static string AsidePath(string path, ClusterId coming) => DurableFiles.Combine(path, AsidePrefix + coming);
+    internal static string ArchivePath(string path, ClusterId coming) => DurableFiles.Combine(path, AsidePrefix + coming);
 
     // This mark is about the old state, so it moves aside before the new state comes. If it is already gone, this exchange was resumed.
     private static void PutMarkAside(IFileSystem files, string path, string aside)
     {
-        string mark = DurableFiles.Combine(path, QuarantineMark.Name);
+        string mark = DurableFiles.Combine(path, QuarantineMarker.Name);
         if (files.FileExists(mark))
         {
-            files.Rename(mark, DurableFiles.Combine(aside, QuarantineMark.Name));
+            files.Rename(mark, DurableFiles.Combine(aside, QuarantineMarker.Name));
             files.SyncDirectory(aside);
             files.SyncDirectory(path);
         }

@@ -105,7 +105,7 @@ internal static class IdentityFile
                 json.WriteString("instance", Hex(member.Instance));
             }
 
-            if (member.PromotesItself)
+            if (member.AutoPromote)
             {
                 json.WriteBoolean("promotesItself", true);
             }
@@ -127,7 +127,7 @@ internal static class IdentityFile
         => new(new NodeId(member.GetProperty("id").GetUInt32()), Text(member, "name"), Text(member, "peer"), Text(member, "client"))
         {
             Instance = member.TryGetProperty("instance", out JsonElement instance) ? Hex(instance) : 0,
-            PromotesItself = member.TryGetProperty("promotesItself", out JsonElement promotes) && promotes.GetBoolean(),
+            AutoPromote = member.TryGetProperty("promotesItself", out JsonElement promotes) && promotes.GetBoolean(),
             Replaces = member.TryGetProperty("replaces", out JsonElement replaced) ? new NodeId(replaced.GetUInt32()) : NodeId.None,
         };
 

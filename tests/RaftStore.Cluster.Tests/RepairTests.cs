@@ -15,7 +15,7 @@ namespace RaftStore.Cluster.Tests;
 public sealed class RepairTests
 {
     [Fact]
-    public async Task Node_StateWrong_IsQuarantinedUntilRepaired()
+    public async Task Node_StateCorrupt_IsQuarantinedUntilRepaired()
     {
         // A repair is one request, and on a busy machine it takes long.
         using TestCluster cluster = await TestCluster.StartAsync(3, "--request-timeout", "2m");
@@ -30,7 +30,7 @@ public sealed class RepairTests
         GiveAnotherState(wrong.DataPath, "k7", "never written");
         wrong.Start();
         await cluster.HoldsAsync("the wrong node is quarantined", async () => await PhaseAsync(wrong) == "quarantined");
-        await cluster.HoldsAsync("it is written down", () => Task.FromResult(File.Exists(Path.Combine(wrong.DataPath, QuarantineMark.Name))));
+        await cluster.HoldsAsync("it is written down", () => Task.FromResult(File.Exists(Path.Combine(wrong.DataPath, QuarantineMarker.Name))));
 
         // A restart does not help, with or without kill -9.
         wrong.Kill();

@@ -28,7 +28,7 @@ public sealed class KvStorePiecesTests
             pieces.Begin(index, commands.ClusterTimeMs, command);
             KvResult result;
             int calls = 1;
-            while (!pieces.GoOn(versionsAtOnce, out result))
+            while (!pieces.Continue(versionsAtOnce, out result))
             {
                 calls++;
             }
@@ -58,7 +58,7 @@ public sealed class KvStorePiecesTests
         store.Begin(5_001, 0, DeleteRangeCommand.Encode(KeyRange.Prefix("key"u8.ToArray())));
         KvResult result;
         int calls = 0;
-        for (long before = store.Steps; !store.GoOn(100, out result); before = store.Steps)
+        for (long before = store.Steps; !store.Continue(100, out result); before = store.Steps)
         {
             calls++;
             Assert.Equal(100, store.Steps - before);
@@ -79,7 +79,7 @@ public sealed class KvStorePiecesTests
         store.Begin(1, 0, PutCommand.Encode("a"u8, "v"u8));
 
         Assert.Throws<KvInvariantException>(() => store.Begin(2, 0, PutCommand.Encode("b"u8, "v"u8)));
-        Assert.True(store.GoOn(1, out _));
-        Assert.Throws<KvInvariantException>(() => store.GoOn(1, out _));
+        Assert.True(store.Continue(1, out _));
+        Assert.Throws<KvInvariantException>(() => store.Continue(1, out _));
     }
 }

@@ -38,7 +38,7 @@ public sealed class KvStoreSettingsTests
         foreach (KvSetting setting in KvSetting.All)
         {
             KvStore store = new(new KvState(KvLimits.Default) { Rules = RulesVersion.Latest });
-            long value = setting.ValueIn(new KvLimits()) == setting.Least ? setting.Most : setting.Least;
+            long value = setting.ValueIn(new KvLimits()) == setting.Min ? setting.Max : setting.Min;
             store.Apply(1, 0, SettingsCommand.Encode([new KvSettingChange(setting, value)]));
             store.Publish();
             Assert.Equal(value, setting.ValueIn(store.Current.Limits));
@@ -55,14 +55,14 @@ public sealed class KvStoreSettingsTests
     public void Snapshot_ChangedSettings_IncludesThem()
     {
         Apply(new UpgradeRulesCommand(RulesVersion.Latest).Encode().ToArray());
-        Change([.. KvSetting.All.Select(setting => (setting.Name, setting.Least))]);
+        Change([.. KvSetting.All.Select(setting => (setting.Name, setting.Min))]);
         ArrayBufferWriter<byte> bytes = new();
         _store.Current.WriteSnapshot(bytes);
         KvSnapshotLoader loader = new();
         loader.Add(bytes.WrittenSpan);
         KvView loaded = KvStore.FromSnapshot(loader).Current;
 
-        Assert.All(KvSetting.All, setting => Assert.Equal(setting.Least, setting.ValueIn(loaded.Limits)));
+        Assert.All(KvSetting.All, setting => Assert.Equal(setting.Min, setting.ValueIn(loaded.Limits)));
         Assert.Equal(_store.Current.Hash, loaded.Hash);
     }
 

@@ -137,7 +137,7 @@ public sealed class MemoryRulesTests : IDisposable
 
         _store.Begin(View.AppliedIndex + 1, 0, new KvTransaction([everyKey], operations, new()).Encode().Span);
         KvResult applied;
-        for (long steps = _store.Steps; !_store.GoOn(64, out applied); steps = _store.Steps)
+        for (long steps = _store.Steps; !_store.Continue(64, out applied); steps = _store.Steps)
         {
             Assert.InRange(_store.Steps - steps, 1, 65);
         }

@@ -28,7 +28,7 @@ public sealed class NodeRuntimeTests
                 Assert.Equal(i + 1, outcome.Result.Version);
                 Assert.Equal(RefusalReason.None, await replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
                 threads.TryAdd(Thread.CurrentThread.Name ?? "", true);
-                Kv.KvView view = replica.View!;
+                Kv.Reads.KvView view = replica.View!;
                 Assert.True(view.TryGet(System.Text.Encoding.UTF8.GetBytes($"c{client}"), view.Revision, out Kv.KvItem item));
                 Assert.Equal($"{i}", System.Text.Encoding.UTF8.GetString(item.Value.Span));
             }

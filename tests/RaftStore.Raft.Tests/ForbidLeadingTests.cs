@@ -47,13 +47,13 @@ public sealed class ForbidLeadingTests
     }
 
     [Fact]
-    public void KeepsCommitted_Follower_AcknowledgesWithoutApplying()
+    public void IsApplyPaused_Follower_AcknowledgesWithoutApplying()
     {
         Driver node = new Driver(size: 3).Following(2, term: 1);
         node.Step(Append(2, 1, 1, EntryId.Zero, 1, Batch(1, 1)));
         node.Sync();
         Assert.Equal(1, node.Raft.AppliedIndex);
-        node.Raft.KeepsCommitted = true;
+        node.Raft.IsApplyPaused = true;
 
         node.Step(Append(2, 1, 1, new EntryId(1, 1), 4, Batch(2, 1), Batch(3, 1), Batch(4, 1)));
         node.Sync();
@@ -61,7 +61,7 @@ public sealed class ForbidLeadingTests
         Assert.Equal((4L, 1L, 1), (node.Raft.CommitIndex, node.Raft.AppliedIndex, node.Applied.Count));
 
         node.Raft.ReplaceState(Snapshot(3));
-        node.Raft.KeepsCommitted = false;
+        node.Raft.IsApplyPaused = false;
         node.Take();
         Assert.Equal((4L, 4L), (node.Raft.CommitIndex, node.Raft.AppliedIndex));
         Assert.Equal([1L, 4L], node.Applied.Select(batch => batch.FirstIndex));

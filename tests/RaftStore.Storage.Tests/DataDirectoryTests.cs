@@ -55,7 +55,7 @@ public sealed class DataDirectoryTests
         CrashingFileSystem disk = new();
         Member[] voters = [new(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
             new(new NodeId(2), "n2", "127.0.0.1:7502", "")];
-        Member self = new(new NodeId(4), "n2", "127.0.0.1:7502", "") { Instance = 77, PromotesItself = true, Replaces = new NodeId(2) };
+        Member self = new(new NodeId(4), "n2", "127.0.0.1:7502", "") { Instance = 77, AutoPromote = true, Replaces = new NodeId(2) };
         NodeIdentity joined = new(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Formed,
             new Configuration(voters, [], [self], new NodeId(9)))
         { Instance = 77 };

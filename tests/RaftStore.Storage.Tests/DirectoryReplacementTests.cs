@@ -12,15 +12,15 @@ public sealed class DirectoryReplacementTests
     private static readonly ClusterId Coming = new(0xFEDCBA9876543210);
 
     [Fact]
-    public void TakeReplacement_Done_KeepsOldAside()
+    public void CommitReplacement_Done_KeepsOldAside()
     {
         CrashingFileSystem disk = Prepared(out byte[] oldIdentity);
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {
-            directory.TakeReplacement();
+            directory.CommitReplacement();
 
             Assert.Equal(Coming, directory.Identity!.Cluster);
-            Assert.Equal($"{Root}/before-{Coming}", directory.AsidePath(Coming));
+            Assert.Equal($"{Root}/before-{Coming}", directory.ArchivePath(Coming));
         }
 
         Assert.Equal(Coming, Held(disk));
@@ -30,15 +30,15 @@ public sealed class DirectoryReplacementTests
     }
 
     [Fact]
-    public void TakeReplacement_Twice_Works()
+    public void CommitReplacement_Twice_Works()
     {
         CrashingFileSystem disk = Prepared(out _);
         using DataDirectory directory = DataDirectory.Open(disk, Root);
-        directory.TakeReplacement();
+        directory.CommitReplacement();
         ClusterId second = new(0x22);
         Make(disk, directory.ReplacementPath, DataDirectoryTests.Identity() with { Cluster = second });
 
-        directory.TakeReplacement();
+        directory.CommitReplacement();
 
         Assert.Equal(second, directory.Identity!.Cluster);
         Assert.Contains($"{Root}/before-{second}/identity.json", disk.Paths);
@@ -48,7 +48,7 @@ public sealed class DirectoryReplacementTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void TakeReplacement_RepeatedCrashes_LeaveOldOrNew(bool isPowerCut)
+    public void CommitReplacement_RepeatedCrashes_LeaveOldOrNew(bool isPowerCut)
     {
         int operations = OperationsOf(Prepared(out _));
         HashSet<ClusterId> seen = [];
@@ -58,7 +58,7 @@ public sealed class DirectoryReplacementTests
             {
                 CrashingFileSystem disk = Prepared(out _);
                 Random random = new((first * 1000) + second);
-                Crash(disk, first, isPowerCut, random, directory => directory.TakeReplacement());
+                Crash(disk, first, isPowerCut, random, directory => directory.CommitReplacement());
                 Crash(disk, second, isPowerCut, random, _ => { });
 
                 seen.Add(Held(disk));
@@ -99,7 +99,7 @@ public sealed class DirectoryReplacementTests
     {
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         int before = disk.Operations;
-        directory.TakeReplacement();
+        directory.CommitReplacement();
         return disk.Operations - before;
     }
 

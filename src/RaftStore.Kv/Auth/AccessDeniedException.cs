@@ -5,5 +5,5 @@ public sealed class AccessDeniedException(bool isKnown)
     : Exception(isKnown ? "The caller may not read these keys." : "Only callers with a name may read keys.")
 {
     /// <summary>False if the caller has no name.</summary>
-    public bool IsKnown => isKnown;
+    public bool IsAuthenticated => isKnown;
 }

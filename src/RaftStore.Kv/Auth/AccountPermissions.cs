@@ -4,10 +4,10 @@ namespace RaftStore.Kv.Auth;
 public sealed class AccountPermissions
 {
     /// <summary>Those of a caller without a name: none.</summary>
-    public static readonly AccountPermissions Nobody = new([], AdminPermissions.None, isKnown: false, isRoot: false);
+    public static readonly AccountPermissions None = new([], AdminPermissions.None, isKnown: false, isRoot: false);
 
     /// <summary>Every right there is: those of the role <see cref="AuthRole.Root"/>, and of everybody while nothing is checked.</summary>
-    public static readonly AccountPermissions Everything = new([], AdminPermissions.All, isKnown: true, isRoot: true);
+    public static readonly AccountPermissions All = new([], AdminPermissions.All, isKnown: true, isRoot: true);
 
     private readonly RangeSet _readable;
     private readonly RangeSet _writable;
@@ -19,27 +19,27 @@ public sealed class AccountPermissions
         _readable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Read)).Select(permission => permission.Keys));
         _writable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Write)).Select(permission => permission.Keys));
         Admin = admin;
-        IsKnown = isKnown;
+        IsAuthenticated = isKnown;
         _isRoot = isRoot;
     }
 
     /// <summary>True for an account, whatever its roles.</summary>
-    public bool IsKnown { get; }
+    public bool IsAuthenticated { get; }
 
     /// <summary>True if nothing is forbidden, and nobody wants to know what is asked.</summary>
-    public bool IsEverything => _isRoot && _onAsked is null;
+    public bool IsUnrestricted => _isRoot && _onAsked is null;
 
     /// <summary>What they may do with the cluster.</summary>
     public AdminPermissions Admin { get; }
 
     /// <summary>Adds up roles.</summary>
     public static AccountPermissions Of(IReadOnlyCollection<AuthRole> roles) => roles.Any(role => role.Name == AuthRole.Root)
-        ? Everything
+        ? All
         : new AccountPermissions([.. roles.SelectMany(role => role.Permissions)], roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
             isKnown: true, isRoot: false);
 
     /// <summary>The same rights, but somebody hears which keys they are asked for: those that a request reads or writes.</summary>
-    public AccountPermissions Telling(Action<KeyRange, KeyAccess> onAsked)
+    public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> onAsked)
     {
         AccountPermissions telling = (AccountPermissions)MemberwiseClone();
         telling._onAsked = onAsked;

@@ -79,8 +79,8 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
     }
 
     /// <remarks>Asking again as a claim's owner gives its lease a new time to live, which decides when the lease's keys are deleted.</remarks>
-    bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockClaim.IsAllowed(Name, rights)
-        && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, rights));
+    bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
+        && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
 
     KvResult ICommand<AcquireLockCommand>.Apply(AppliedEntry entry)
     {
@@ -123,11 +123,11 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             added = added with { Token = state.Revision, Ticket = -Ticket };
         }
 
-        GrantLeaseCommand.Grant(state, added.Lease, TtlMs, isOfOneKey: false);
+        GrantLeaseCommand.Grant(state, added.Lease, TtlMs, isSingleKey: false);
         state.Locks.Add(added);
         return Result(entry, added, TtlMs);
     }
 
     private static KvResult Result(AppliedEntry entry, LockClaim claim, long ttlMs) =>
-        new(KvStatus.Done, entry.State.Revision, claim.Token, 0, null) { Lease = new LeaseTerms(claim.Lease, ttlMs) };
+        new(KvStatus.Done, entry.State.Revision, claim.Token, 0, null) { Lease = new LeaseGrant(claim.Lease, ttlMs) };
 }

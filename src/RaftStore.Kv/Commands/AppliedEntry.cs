@@ -30,13 +30,13 @@ internal sealed class AppliedEntry(KvState state)
     internal IndexNode? LikelyLeaf { get; set; }
 
     /// <summary>What whoever asked for the entry may do.</summary>
-    internal AccountPermissions Rights { get; private set; } = AccountPermissions.Everything;
+    internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
     /// <summary>Says who asked for the entry.</summary>
     internal void ActFor(long account)
     {
         state.Account = account;
-        Rights = state.Auth.Current.RightsOf(account);
+        Permissions = state.Auth.Current.PermissionsOf(account);
     }
 
     /// <summary>Starts an entry, which has changed nothing yet.</summary>
@@ -77,16 +77,16 @@ internal sealed class AppliedEntry(KvState state)
         return result;
     }
 
-    /// <summary>Splits a long command: later calls of <see cref="GoOn"/> do the rest, so that the applying thread can do other work in between. Readers see all
+    /// <summary>Splits a long command: later calls of <see cref="Continue"/> do the rest, so that the applying thread can do other work in between. Readers see all
     /// of the command or nothing.</summary>
     /// <param name="rest">The remaining work. It yields after each version that it changes, except the last. If it splits off work itself, that is done at its
     /// next yield.</param>
-    internal void GoOnWith(IEnumerator rest) => _rest.Push(rest);
+    internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
     /// <param name="maxVersions">Maximum number of versions to change; on return, how many of them are left.</param>
     /// <returns>True if no work is left.</returns>
-    internal bool GoOn(ref int maxVersions)
+    internal bool Continue(ref int maxVersions)
     {
         while (_rest.TryPeek(out IEnumerator? rest))
         {

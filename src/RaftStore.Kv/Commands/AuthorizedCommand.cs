@@ -57,7 +57,7 @@ public readonly ref struct AuthorizedCommand : ICommand<AuthorizedCommand>
         return CommandWrapping.CheckInner(bytes[0], command.Inner);
     }
 
-    bool ICommand<AuthorizedCommand>.IsAllowed(AccountPermissions rights, KvState? state) => true;
+    bool ICommand<AuthorizedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
     KvResult ICommand<AuthorizedCommand>.Apply(AppliedEntry entry)
     {

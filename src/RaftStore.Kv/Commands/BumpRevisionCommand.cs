@@ -45,7 +45,7 @@ public readonly record struct BumpRevisionCommand(long Revision) : ICommand<Bump
         return command.Revision is > 0 and <= MaxRevision ? null : FormattableString.Invariant($"a bump names revision {command.Revision}");
     }
 
-    bool ICommand<BumpRevisionCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Settings);
+    bool ICommand<BumpRevisionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
 
     KvResult ICommand<BumpRevisionCommand>.Apply(AppliedEntry entry)
     {

@@ -108,7 +108,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
         return null;
     }
 
-    bool ICommand<ChangeAuthCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Auth);
+    bool ICommand<ChangeAuthCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Auth);
 
     KvResult ICommand<ChangeAuthCommand>.Apply(AppliedEntry entry)
     {

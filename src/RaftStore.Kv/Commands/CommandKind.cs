@@ -28,7 +28,7 @@ internal abstract class CommandKind
     internal abstract int Layer { get; }
 
     /// <summary>Whether somebody may ask for a command that has passed <see cref="Check"/>; see <see cref="ICommand{TSelf}.IsAllowed"/>.</summary>
-    internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions rights, KvState? state);
+    internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state);
 
     /// <summary>Returns what is wrong with a command, or null.</summary>
     internal abstract string? Check(ReadOnlySpan<byte> bytes);
@@ -57,8 +57,8 @@ internal sealed class CommandKind<TCommand> : CommandKind
 
     internal override int Layer => TCommand.Layer;
 
-    internal override bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions rights, KvState? state) =>
-        rights.IsEverything || (TCommand.Read(bytes, out TCommand command) is null && command.IsAllowed(rights, state));
+    internal override bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state) =>
+        permissions.IsUnrestricted || (TCommand.Read(bytes, out TCommand command) is null && command.IsAllowed(permissions, state));
 
     internal override string? Check(ReadOnlySpan<byte> bytes) => TCommand.Check(bytes);
 
@@ -66,8 +66,8 @@ internal sealed class CommandKind<TCommand> : CommandKind
     {
         string? error = TCommand.Read(bytes, out TCommand command);
         KvInvariant.Check(error is null, "an unchecked command reached the state machine");
-        return entry.Rights.IsEverything || command.IsAllowed(entry.Rights, entry.State)
+        return entry.Permissions.IsUnrestricted || command.IsAllowed(entry.Permissions, entry.State)
             ? command.Apply(entry)
-            : entry.Unchanged(entry.Rights.IsKnown ? KvStatus.Forbidden : KvStatus.Unauthenticated);
+            : entry.Unchanged(entry.Permissions.IsAuthenticated ? KvStatus.Forbidden : KvStatus.Unauthenticated);
     }
 }

@@ -64,7 +64,7 @@ public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
         return command.Revision < 0 ? FormattableString.Invariant($"a compaction names revision {command.Revision}") : null;
     }
 
-    bool ICommand<CompactCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Settings);
+    bool ICommand<CompactCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
 
     KvResult ICommand<CompactCommand>.Apply(AppliedEntry entry)
     {

@@ -86,8 +86,8 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
 
     static bool ICommand<DeleteCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & CommandLayout.WantsPreviousFlag) != 0;
 
-    bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
-        rights.MayWrite(Key) && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || rights.MayRead(Key));
+    bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.MayWrite(Key) && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || permissions.MayRead(Key));
 
     KvResult ICommand<DeleteCommand>.Apply(AppliedEntry entry)
     {

@@ -101,8 +101,8 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         return null;
     }
 
-    bool ICommand<DeleteRangeCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
-        rights.MayWrite(Range) && (!WantsPrevious || rights.MayRead(Range));
+    bool ICommand<DeleteRangeCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.MayWrite(Range) && (!WantsPrevious || permissions.MayRead(Range));
 
     KvResult ICommand<DeleteRangeCommand>.Apply(AppliedEntry entry)
     {
@@ -129,7 +129,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
 
         state.BeginRevision();
         KvResult result = WantsPrevious ? entry.Read(new RangeQuery(range)) : entry.Unchanged(KvStatus.Done);
-        entry.GoOnWith(Delete(state, range, count));
+        entry.ContinueWith(Delete(state, range, count));
         return result with { Deleted = count };
     }
 

@@ -56,7 +56,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
             : hasWork && command.Work is < 1 or >= MaxWork ? "an expiry of leases has too little or too much work" : null;
     }
 
-    bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountPermissions rights, KvState? state) => true;
+    bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
     KvResult ICommand<ExpireLeasesCommand>.Apply(AppliedEntry entry)
     {
@@ -65,7 +65,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         if (state.Leases.Term == Term)
         {
             state.SortEvents();
-            entry.GoOnWith(Expire(entry, Work));
+            entry.ContinueWith(Expire(entry, Work));
         }
         else if (state.Leases.Count > 0)
         {
@@ -86,7 +86,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;
-                entry.GoOnWith(RevokeLeaseCommand.End(entry, ended, hasExpired: true));
+                entry.ContinueWith(RevokeLeaseCommand.End(entry, ended, hasExpired: true));
             }
 
             yield return null;

@@ -68,8 +68,8 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
         return CommandWrapping.CheckInner(bytes[0], inner) ?? (command.Token > 0 ? null : "a fence has no token");
     }
 
-    bool ICommand<FencedCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
-        LockClaim.IsAllowed(Name, rights) && (state is not null || CommandList.Find(Inner)!.IsAllowed(Inner, rights, state));
+    bool ICommand<FencedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        LockClaim.IsAllowed(Name, permissions) && (state is not null || CommandList.Find(Inner)!.IsAllowed(Inner, permissions, state));
 
     KvResult ICommand<FencedCommand>.Apply(AppliedEntry entry)
     {

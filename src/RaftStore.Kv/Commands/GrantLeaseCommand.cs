@@ -53,7 +53,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
             : FormattableString.Invariant($"a lease cannot have a time to live of {command.TtlMs} ms");
     }
 
-    bool ICommand<GrantLeaseCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.IsKnown;
+    bool ICommand<GrantLeaseCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.IsAuthenticated;
 
     KvResult ICommand<GrantLeaseCommand>.Apply(AppliedEntry entry)
     {
@@ -69,15 +69,15 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
         }
 
         return state.HasCapacityFor(LeasesView.StoredBytesOfOne)
-            ? entry.Unchanged(KvStatus.Done) with { Lease = Grant(state, Id, TtlMs, isOfOneKey: false, IsSession) }
+            ? entry.Unchanged(KvStatus.Done) with { Lease = Grant(state, Id, TtlMs, isSingleKey: false, IsSession) }
             : entry.Unchanged(KvStatus.QuotaReached);
     }
 
     /// <summary>Creates a lease whose id is free, or 0 to choose one.</summary>
-    internal static LeaseTerms Grant(KvState state, long id, long ttlMs, bool isOfOneKey, bool isSession = false)
+    internal static LeaseGrant Grant(KvState state, long id, long ttlMs, bool isSingleKey, bool isSession = false)
     {
         long chosen = id != 0 ? id : state.Leases.FreeIdFrom(state.AppliedIndex * IdsPerEntry);
-        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isOfOneKey) { Owner = state.Account, IsSession = isSession });
-        return new LeaseTerms(chosen, ttlMs);
+        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey) { Owner = state.Account, IsSession = isSession });
+        return new LeaseGrant(chosen, ttlMs);
     }
 }

@@ -36,12 +36,12 @@ internal interface ICommand<TSelf>
 
     /// <summary>Whether somebody may ask for the command. Everything that its result reveals counts, and also what it would do in the cases that do not
     /// occur.</summary>
-    /// <param name="rights">What they may do. Only called if something is forbidden for them.</param>
+    /// <param name="permissions">What they may do. Only called if something is forbidden for them.</param>
     /// <param name="state">The state that it would change. Null before it is in the log: then a command that depends on the state is allowed.</param>
-    bool IsAllowed(AccountPermissions rights, KvState? state);
+    bool IsAllowed(AccountPermissions permissions, KvState? state);
 
     /// <summary>Carries out the command, or refuses it before anything has changed.</summary>
-    /// <remarks>A command that touches many keys leaves them to <see cref="AppliedEntry.GoOnWith"/>.</remarks>
+    /// <remarks>A command that touches many keys leaves them to <see cref="AppliedEntry.ContinueWith"/>.</remarks>
     /// <returns>The result for the proposer.</returns>
     KvResult Apply(AppliedEntry entry);
 }

@@ -78,8 +78,8 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         TryRead(bytes, out command) ? CommandWrapping.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
 
     /// <remarks>A remembered result reveals as much as a new one, so it needs the same permissions.</remarks>
-    bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions rights, KvState? state)
-        => rights.IsKnown && (state is { Rules: < RulesVersion.V2 } || KvCommand.IsAllowed(Inner, rights));
+    bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
+        => permissions.IsAuthenticated && (state is { Rules: < RulesVersion.V2 } || KvCommand.IsAllowed(Inner, permissions));
 
     KvResult ICommand<IdempotentCommand>.Apply(AppliedEntry entry)
     {
@@ -99,7 +99,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
             found = old;
         }
 
-        bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, entry.Rights, key.Account, ofSession, Acknowledged);
+        bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, entry.Permissions, key.Account, ofSession, Acknowledged);
         if (found is { } known)
         {
             return known.Digest == digest ? known.ToResult() : entry.Unchanged(KvStatus.KeyReused);
@@ -115,19 +115,19 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
             return entry.Unchanged(KvStatus.TooManyKeys);
         }
 
-        entry.GoOnWith(CarryOut(entry, key, digest, Inner.ToArray()));
+        entry.ContinueWith(CarryOut(entry, key, digest, Inner.ToArray()));
         return entry.Result;
     }
 
     /// <summary>Renews the key's session. False if it has ended, is somebody else's, or has settled the key.</summary>
-    private static bool IsOpen(KvState state, AccountPermissions rights, long account, SessionKey key, long acknowledged)
+    private static bool IsOpen(KvState state, AccountPermissions permissions, long account, SessionKey key, long acknowledged)
     {
-        if (state.Leases.Find(key.Session) is not { IsOfOneKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
+        if (state.Leases.Find(key.Session) is not { IsSingleKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
         {
             return false;
         }
 
-        if (state.MayControlLease(session.Id, rights))
+        if (state.MayControlLease(session.Id, permissions))
         {
             state.Leases.Renew(session, state.ClusterTimeMs);
         }

@@ -30,7 +30,7 @@ public static class KvCommand
 
     /// <summary>Whether somebody may ask for a command that has passed <see cref="Check"/>, as far as can be told without the state that it will
     /// meet.</summary>
-    public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions rights) => CommandList.Find(command)!.IsAllowed(command, rights, state: null);
+    public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) => CommandList.Find(command)!.IsAllowed(command, permissions, state: null);
 
     /// <summary>One line for operators, such as <c>Put jobs/7</c>: the command's kind and its first keys, percent-encoded. Never a value.</summary>
     public static string Describe(ReadOnlySpan<byte> command)
@@ -44,7 +44,7 @@ public static class KvCommand
         command = CommandLayout.TryRead(command, out IdempotentCommand once) ? once.Inner : command;
         command = CommandLayout.TryRead(command, out FencedCommand fenced) ? fenced.Inner : command;
         List<KeyRange> ranges = [];
-        IsAllowed(command, AccountPermissions.Everything.Telling((range, _) => ranges.Add(range)));
+        IsAllowed(command, AccountPermissions.All.WithObserver((range, _) => ranges.Add(range)));
         string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
         return string.Join(' ', [CommandList.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]);
 

@@ -7,7 +7,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Ends a claim that a request no longer needs, unless a later request needs it.</summary>
 /// <param name="Lease">The claim's lease.</param>
 /// <param name="Ticket">The request's ticket; see <see cref="AcquireLockCommand"/>.</param>
-/// <param name="GivesBack">True to end the claim even if it holds the lock by now: nobody knows of it.</param>
+/// <param name="Releases">True to end the claim even if it holds the lock by now: nobody knows of it.</param>
 /// <remarks>If the claim goes on because it holds the lock, the result's <see cref="KvResult.Version"/> is its token.
 /// <code>
 ///  0  kind 13, format 1, flags 0, 0
@@ -17,7 +17,7 @@ namespace RaftStore.Kv.Commands;
 /// 24  i64  1 to give the lock back, else 0
 /// </code>
 /// </remarks>
-public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool GivesBack) : ICommand<LeaveLockCommand>, IKvCommand
+public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Releases) : ICommand<LeaveLockCommand>, IKvCommand
 {
     static byte ICommand<LeaveLockCommand>.Kind => 13;
 
@@ -28,7 +28,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
     public int ValueBytes => 0;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(13, Lease, Ticket, GivesBack ? 1 : 0);
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(13, Lease, Ticket, Releases ? 1 : 0);
 
     static bool ICommand<LeaveLockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
@@ -46,8 +46,8 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
         return CommandLayout.NumberAt(bytes, 2) is 0 or 1 ? null : "a request leaves a lock in an unknown way";
     }
 
-    bool ICommand<LeaveLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
-        rights.IsKnown && (state?.Locks.Find(Lease) is not { } claim || LockClaim.IsAllowed(claim.Name, rights));
+    bool ICommand<LeaveLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.IsAuthenticated && (state?.Locks.Find(Lease) is not { } claim || LockClaim.IsAllowed(claim.Name, permissions));
 
     KvResult ICommand<LeaveLockCommand>.Apply(AppliedEntry entry)
     {
@@ -57,7 +57,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
             return entry.Unchanged(KvStatus.Done);
         }
 
-        if (claim.Token > 0 && !GivesBack)
+        if (claim.Token > 0 && !Releases)
         {
             return entry.Unchanged(KvStatus.Done) with { Version = claim.Token };
         }
@@ -70,7 +70,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Giv
         }
         else
         {
-            entry.GoOnWith(RevokeLeaseCommand.End(entry, lease, hasExpired: false));
+            entry.ContinueWith(RevokeLeaseCommand.End(entry, lease, hasExpired: false));
         }
 
         return entry.Unchanged(KvStatus.Done);

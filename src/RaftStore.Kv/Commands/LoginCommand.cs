@@ -52,7 +52,7 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
     }
 
     /// <remarks>Only the cluster itself, which is not asked.</remarks>
-    bool ICommand<LoginCommand>.IsAllowed(AccountPermissions rights, KvState? state) => false;
+    bool ICommand<LoginCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => false;
 
     KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)
     {

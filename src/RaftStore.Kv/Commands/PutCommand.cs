@@ -104,17 +104,17 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     public static byte[] Encode(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, PutLease lease = default)
     {
-        byte[] command = GC.AllocateUninitializedArray<byte>(RoomBytes(key.Length, lease) + value.Length);
+        byte[] command = GC.AllocateUninitializedArray<byte>(PrefixBytes(key.Length, lease) + value.Length);
         int headerBytes = WriteHeader(command, key, value.Length, condition, wantsPrevious, lease);
         value.CopyTo(command.AsSpan(headerBytes));
         return command;
     }
 
     /// <summary>How many bytes of a put come before its value.</summary>
-    public static int RoomBytes(int keyBytes, PutLease lease = default) => HeaderBytes + lease.EncodedBytes + keyBytes;
+    public static int PrefixBytes(int keyBytes, PutLease lease = default) => HeaderBytes + lease.EncodedBytes + keyBytes;
 
     /// <summary>Writes everything that comes before the value, which must follow directly.</summary>
-    /// <returns>The number of bytes written; see <see cref="RoomBytes"/>.</returns>
+    /// <returns>The number of bytes written; see <see cref="PrefixBytes"/>.</returns>
     /// <exception cref="ArgumentException">The key, the value's length, the condition or the lease is not allowed in a command, or <paramref name="target"/>
     /// is too short.</exception>
     public static int WriteHeader(
@@ -123,7 +123,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         CommandLayout.CheckKey(key);
         ArgumentOutOfRangeException.ThrowIfNegative(valueBytes);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(valueBytes, HardLimits.MaxValueBytes);
-        int length = RoomBytes(key.Length, lease);
+        int length = PrefixBytes(key.Length, lease);
         if (target.Length < length)
         {
             throw new ArgumentException(FormattableString.Invariant($"{length} bytes do not fit into {target.Length}."), nameof(target));
@@ -182,11 +182,11 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     static bool ICommand<PutCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
 
-    bool ICommand<PutCommand>.IsAllowed(AccountPermissions rights, KvState? state)
+    bool ICommand<PutCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
         bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None
             || ((KeepsValue || Lease.Kind == PutLeaseKind.Kept) && state is { Rules: < RulesVersion.V4 });
-        return rights.MayWrite(Key) && (!reveals || rights.MayRead(Key)) && (state is null || Lease.IsAllowed(rights, state));
+        return permissions.MayWrite(Key) && (!reveals || permissions.MayRead(Key)) && (state is null || Lease.IsAllowed(permissions, state));
     }
 
     KvResult ICommand<PutCommand>.Apply(AppliedEntry entry)

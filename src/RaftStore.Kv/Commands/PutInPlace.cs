@@ -12,7 +12,7 @@ public readonly ref struct PutInPlace : IKvCommand
     private readonly PutLease _lease;
 
     /// <summary>Makes a put.</summary>
-    /// <param name="command">A buffer with free space of <see cref="PutCommand.RoomBytes"/>, followed by the value. It belongs to the command until that is
+    /// <param name="command">A buffer with free space of <see cref="PutCommand.PrefixBytes"/>, followed by the value. It belongs to the command until that is
     /// applied or refused.</param>
     /// <param name="key">The key.</param>
     /// <param name="condition">The condition for the put.</param>
@@ -31,7 +31,7 @@ public readonly ref struct PutInPlace : IKvCommand
     public bool HasValidKeys => KvCommand.IsKeyLength(_key.Length);
 
     /// <inheritdoc/>
-    public int ValueBytes => _command.Length - PutCommand.RoomBytes(_key.Length, _lease);
+    public int ValueBytes => _command.Length - PutCommand.PrefixBytes(_key.Length, _lease);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()

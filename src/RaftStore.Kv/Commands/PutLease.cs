@@ -44,7 +44,7 @@ public readonly record struct PutLease
     public static PutLease Of(long id) => new(PutLeaseKind.Existing, id);
 
     /// <summary>A new lease, which ends this many milliseconds after the put. It is removed with the key, and when the key is put again.</summary>
-    public static PutLease Lasting(long ttlMs) => new(PutLeaseKind.New, ttlMs);
+    public static PutLease WithTtl(long ttlMs) => new(PutLeaseKind.New, ttlMs);
 
     /// <summary>The lease that a command contains.</summary>
     internal static PutLease Read(PutLeaseKind kind, long number) => new(kind, number);
@@ -53,8 +53,8 @@ public readonly record struct PutLease
     internal bool IsMove(VersionedKey was) => Kind == PutLeaseKind.Existing && was.Live?.Stamp.Lease != Number;
 
     /// <summary>Whether somebody may give a key this lease: only if they may renew it, because the new key would keep others from that.</summary>
-    internal bool IsAllowed(AccountPermissions rights, KvState state) =>
-        Kind != PutLeaseKind.Existing || state.MayControlLease(Number, rights);
+    internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
+        Kind != PutLeaseKind.Existing || state.MayControlLease(Number, permissions);
 
     /// <summary>Whether the key can have this lease.</summary>
     /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>
@@ -67,7 +67,7 @@ public readonly record struct PutLease
 
         return state.Leases.Find(Number) switch
         {
-            null or { IsOfOneKey: true } => KvStatus.LeaseNotFound,
+            null or { IsSingleKey: true } => KvStatus.LeaseNotFound,
             { KeySet.Count: >= KvLease.MaxKeys } when state.Rules < RulesVersion.V3 => KvStatus.LeaseFull,
             _ => KvStatus.Done,
         };
@@ -78,13 +78,13 @@ public readonly record struct PutLease
     /// <param name="account">Who puts the key.</param>
     /// <param name="was">The key before.</param>
     internal int More(LeaseTable leases, long account, VersionedKey was) =>
-        IsNew && !(leases.Find(was.Live?.Stamp.Lease ?? 0) is { IsOfOneKey: true } old && old.Owner == account) ? 1 : 0;
+        IsNew && !(leases.Find(was.Live?.Stamp.Lease ?? 0) is { IsSingleKey: true } old && old.Owner == account) ? 1 : 0;
 
     /// <summary>Creates the lease if it is a new one.</summary>
     /// <returns>The id; 0 for none.</returns>
     internal long Take(KvState state, VersionedKey was) => Kind switch
     {
-        PutLeaseKind.New => GrantLeaseCommand.Grant(state, id: 0, Number, isOfOneKey: true).Id,
+        PutLeaseKind.New => GrantLeaseCommand.Grant(state, id: 0, Number, isSingleKey: true).Id,
         PutLeaseKind.Kept => was.Newest!.Value.Stamp.Lease,
         _ => Number,
     };

@@ -30,7 +30,7 @@ internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
         return error;
     }
 
-    bool ICommand<ReadRangeCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.MayRead(Query.Range);
+    bool ICommand<ReadRangeCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.MayRead(Query.Range);
 
     KvResult ICommand<ReadRangeCommand>.Apply(AppliedEntry entry) => entry.Read(Query);
 }

@@ -56,9 +56,9 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
         return command.Token > 0 ? null : "a release has no token";
     }
 
-    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions rights, KvState? state) => LockClaim.IsAllowed(Name, rights)
+    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name)?.Holder is not { } holder || holder.Token != Token
-            || state.MayControlLease(holder.Lease, rights));
+            || state.MayControlLease(holder.Lease, permissions));
 
     KvResult ICommand<ReleaseLockCommand>.Apply(AppliedEntry entry)
     {
@@ -69,7 +69,7 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
             return entry.Unchanged(KvStatus.FenceFailed) with { Previous = holder is null ? null : LockName.Describe(holder) };
         }
 
-        entry.GoOnWith(RevokeLeaseCommand.End(entry, state.Leases.Find(holder.Lease)!, hasExpired: false));
+        entry.ContinueWith(RevokeLeaseCommand.End(entry, state.Leases.Find(holder.Lease)!, hasExpired: false));
         return entry.Unchanged(KvStatus.Done);
     }
 }

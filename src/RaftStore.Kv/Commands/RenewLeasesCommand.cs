@@ -54,8 +54,8 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
         return null;
     }
 
-    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountPermissions rights, KvState? state)
-        => rights.IsKnown && (state is not { Rules: >= RulesVersion.V2 } || Ids.All(id => state.MayControlLease(id, rights)));
+    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
+        => permissions.IsAuthenticated && (state is not { Rules: >= RulesVersion.V2 } || Ids.All(id => state.MayControlLease(id, permissions)));
 
     KvResult ICommand<RenewLeasesCommand>.Apply(AppliedEntry entry)
     {
@@ -72,6 +72,6 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
         }
 
         state.Leases.Renew(lease, state.ClusterTimeMs);
-        return result with { Status = KvStatus.Done, Lease = new LeaseTerms(lease.Id, lease.TtlMs) };
+        return result with { Status = KvStatus.Done, Lease = new LeaseGrant(lease.Id, lease.TtlMs) };
     }
 }

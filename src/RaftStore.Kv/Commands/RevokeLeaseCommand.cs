@@ -44,8 +44,8 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         return null;
     }
 
-    bool ICommand<RevokeLeaseCommand>.IsAllowed(AccountPermissions rights, KvState? state) =>
-        rights.IsKnown && (state is null || state.MayControlLease(Id, rights)
+    bool ICommand<RevokeLeaseCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.IsAuthenticated && (state is null || state.MayControlLease(Id, permissions)
             || (state.Rules < RulesVersion.V2 && state.Leases.Find(Id)!.IsOwnedBy(state.Account)));
 
     KvResult ICommand<RevokeLeaseCommand>.Apply(AppliedEntry entry)
@@ -56,7 +56,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
             return entry.Unchanged(KvStatus.LeaseNotFound);
         }
 
-        entry.GoOnWith(End(entry, lease, hasExpired: false));
+        entry.ContinueWith(End(entry, lease, hasExpired: false));
         return new KvResult(KvStatus.Done, state.Revision, 0, lease.KeySet.Count, null);
     }
 

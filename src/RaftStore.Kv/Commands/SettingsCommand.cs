@@ -78,7 +78,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
 
     /// <remarks>The leader proposes an automatic setting without an account. No API passes one on.</remarks>
-    bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions rights, KvState? state) => rights.Admin.HasFlag(AdminPermissions.Settings)
+    bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 
     KvResult ICommand<SettingsCommand>.Apply(AppliedEntry entry)

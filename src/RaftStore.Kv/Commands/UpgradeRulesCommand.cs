@@ -49,7 +49,7 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
         return null;
     }
 
-    bool ICommand<UpgradeRulesCommand>.IsAllowed(AccountPermissions rights, KvState? state) => true;
+    bool ICommand<UpgradeRulesCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
     KvResult ICommand<UpgradeRulesCommand>.Apply(AppliedEntry entry)
     {

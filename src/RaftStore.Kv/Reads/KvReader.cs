@@ -66,7 +66,7 @@ public sealed class KvReader : IDisposable
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
 
     /// <summary>From now on, refuses the keys that a result of <see cref="KvView.For"/> refuses.</summary>
-    public void Restrict(KvView restricted) => View = View.For(restricted.Rights);
+    public void Restrict(KvView restricted) => View = View.For(restricted.Permissions);
 
     /// <summary>Finds the version of a key that was newest at a revision.</summary>
     /// <returns>False if the key did not exist then.</returns>
@@ -112,7 +112,7 @@ public sealed class KvReader : IDisposable
     public KvResult Read(KvTransaction transaction)
     {
         string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
-        View.Demand(error is not null || View.Rights.IsEverything || plan.IsAllowed(View.Rights, state: null));
+        View.Demand(error is not null || View.Permissions.IsUnrestricted || plan.IsAllowed(View.Permissions, state: null));
         return error is null && !plan.MayWrite
             ? TransactionReading.Read(plan, Store, View)
             : throw new ArgumentException(error ?? "The transaction may write.", nameof(transaction));

@@ -93,26 +93,26 @@ public sealed class KvView
     internal ReaderRegistry Readers { get; }
 
     /// <summary>What the view's reader may do.</summary>
-    internal AccountPermissions Rights { get; private set; } = AccountPermissions.Everything;
+    internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
     /// <summary>Opens a read scope on this view. Unless this is the applying thread, or another reader of the view is open, a compaction may already have
     /// taken versions that it needs; <see cref="Store.KvStore.OpenReader"/> is free of that.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
     /// <summary>The same view for somebody who may not read everything. It refuses what they may not read, before it looks anything up.</summary>
-    public KvView For(AccountPermissions rights)
+    public KvView For(AccountPermissions permissions)
     {
         KvView limited = (KvView)MemberwiseClone();
-        limited.Rights = rights;
+        limited.Permissions = permissions;
         return limited;
     }
 
     /// <summary>True if the view's reader may read every key of a range.</summary>
-    public bool MayRead(KeyRange range) => Rights.MayRead(range);
+    public bool MayRead(KeyRange range) => Permissions.MayRead(range);
 
     /// <summary>Makes sure that the view's reader may read a key, for data that is about keys but not read through this view's methods.</summary>
     /// <exception cref="AccessDeniedException">They may not.</exception>
-    public void Demand(ReadOnlySpan<byte> key) => Demand(Rights.MayRead(key));
+    public void Demand(ReadOnlySpan<byte> key) => Demand(Permissions.MayRead(key));
 
     /// <inheritdoc cref="Demand(ReadOnlySpan{byte})"/>
     public void Demand(KeyRange range) => Demand(MayRead(range));
@@ -148,7 +148,7 @@ public sealed class KvView
     {
         if (!isAllowed)
         {
-            throw new AccessDeniedException(Rights.IsKnown);
+            throw new AccessDeniedException(Permissions.IsAuthenticated);
         }
     }
 }

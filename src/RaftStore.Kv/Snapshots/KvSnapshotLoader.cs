@@ -100,7 +100,7 @@ public sealed class KvSnapshotLoader
 
     /// <summary>Describes a completely added snapshot, without its store.</summary>
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
-    public KvSnapshotFacts Check()
+    public KvSnapshotInfo Check()
     {
         if (_part != Part.End || _header is null)
         {
@@ -111,7 +111,7 @@ public sealed class KvSnapshotLoader
         _part = Part.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
         return counted.Matches(_totals) && counted.Hash() == _hash
-            ? new KvSnapshotFacts(counted.Revision, counted.CompactedRevision, counted.AppliedIndex, counted.ClusterTimeMs, _totals.LiveKeys, _totals.Versions,
+            ? new KvSnapshotInfo(counted.Revision, counted.CompactedRevision, counted.AppliedIndex, counted.ClusterTimeMs, _totals.LiveKeys, _totals.Versions,
                 counted.StoredBytes, counted.HashText())
             : throw Refusal($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
     }

@@ -181,8 +181,8 @@ internal sealed class KvState
     }
 
     /// <summary>Whether the entry's sender may renew or end a lease, with its keys and its lock. True if there is no such lease.</summary>
-    internal bool MayControlLease(long id, AccountPermissions rights)
-        => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, rights, Locks.Find(id)?.Name);
+    internal bool MayControlLease(long id, AccountPermissions permissions)
+        => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, permissions, Locks.Find(id)?.Name);
 
     /// <summary>Starts an entry.</summary>
     internal void BeginEntry(long index, long clusterTimeMs)

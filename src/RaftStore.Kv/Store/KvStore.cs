@@ -107,14 +107,14 @@ public sealed class KvStore : IDisposable
 
         Begin(index, clusterTimeMs, command);
         KvResult result;
-        while (!GoOn(int.MaxValue, out result))
+        while (!Continue(int.MaxValue, out result))
         {
         }
 
         return result;
     }
 
-    /// <summary>Starts to apply an entry; <see cref="GoOn"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible until
+    /// <summary>Starts to apply an entry; <see cref="Continue"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible until
     /// <see cref="Publish"/>.</summary>
     /// <param name="index">One more than the last index; anything else is a broken invariant.</param>
     /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than that of the previous one.</param>
@@ -143,12 +143,12 @@ public sealed class KvStore : IDisposable
     /// <param name="maxVersions">Maximum number of versions to write or drop; above 0.</param>
     /// <param name="result">The result for the proposer, once the entry is done.</param>
     /// <returns>True once it is done.</returns>
-    public bool GoOn(int maxVersions, out KvResult result)
+    public bool Continue(int maxVersions, out KvResult result)
     {
         KvInvariant.Check(_entry.IsOpen, "no entry is open");
         result = default;
         using StoreLock.Scope scope = _state.Versions.Lock.Write();
-        if (!_entry.GoOn(ref maxVersions) || !_state.TryEndEntry(maxVersions))
+        if (!_entry.Continue(ref maxVersions) || !_state.TryEndEntry(maxVersions))
         {
             return false;
         }

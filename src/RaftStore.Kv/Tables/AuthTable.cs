@@ -145,8 +145,8 @@ public sealed class AuthView : TableView
 
     /// <summary>What an account may do now.</summary>
     /// <param name="number">Its number. One that does not exist has no rights.</param>
-    public AccountPermissions RightsOf(long number) => !IsEnabled || number == AuthAccount.ClusterNumber
-        ? AccountPermissions.Everything : _byNumber.Value.GetValueOrDefault(number)?.Rights ?? AccountPermissions.Nobody;
+    public AccountPermissions PermissionsOf(long number) => !IsEnabled || number == AuthAccount.ClusterNumber
+        ? AccountPermissions.All : _byNumber.Value.GetValueOrDefault(number)?.Permissions ?? AccountPermissions.None;
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {
@@ -168,11 +168,11 @@ public sealed class AuthView : TableView
     /// <summary>An account, with its rights once somebody has asked for them.</summary>
     private sealed class Holder(AuthAccount account, AuthView view)
     {
-        private AccountPermissions? _rights;
+        private AccountPermissions? _permissions;
 
         internal AuthAccount Account => account;
 
-        internal AccountPermissions Rights => _rights ??= AccountPermissions.Of([.. account.Roles.Select(name =>
+        internal AccountPermissions Permissions => _permissions ??= AccountPermissions.Of([.. account.Roles.Select(name =>
             name == AuthRole.Root ? new AuthRole(name, [], AdminPermissions.All) : view.FindRole(name)).OfType<AuthRole>()]);
     }
 }

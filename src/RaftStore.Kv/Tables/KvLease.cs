@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Id">Identifies it; not 0. Those that the store chooses are above 0.</param>
 /// <param name="TtlMs">How long it lives after each renewal, in milliseconds of cluster time.</param>
 /// <param name="RenewedMs">Cluster time of its last renewal, or of its creation.</param>
-/// <param name="IsOfOneKey">True if a put with a time to live created it. It belongs to that key alone, and is removed with it.</param>
-public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKey)
+/// <param name="IsSingleKey">True if a put with a time to live created it. It belongs to that key alone, and is removed with it.</param>
+public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey)
 {
     /// <summary>The shortest time to live, in milliseconds. Below it, an election could end a lease that its holder renews in time.</summary>
     public const long MinTtlMs = 1000;
@@ -31,7 +31,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     public bool IsSession { get; init; }
 
     /// <summary>As snapshots and the state hash have it: 1 for the lease of one key, 2 for a session, 0 for any other.</summary>
-    internal uint Kind => IsOfOneKey ? 1U : IsSession ? 2U : 0;
+    internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;
 
     /// <summary>For a lease that serves as a session: idempotency keys up to this sequence number are settled, so a late repetition must not be carried
     /// out.</summary>
@@ -46,15 +46,15 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsOfOneKe
     /// <summary>Whether somebody may renew or end it, or attach a key. They must be allowed to take the lock, and to write all the keys. A session is only
     /// for its owner and root.</summary>
     /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
-    public bool MayBeControlledBy(long account, AccountPermissions rights, string? lockName)
+    public bool MayBeControlledBy(long account, AccountPermissions permissions, string? lockName)
     {
-        if ((IsSession && !IsOwnedBy(account) && !rights.IsEverything) || (lockName is not null && !LockClaim.IsAllowed(lockName, rights)))
+        if ((IsSession && !IsOwnedBy(account) && !permissions.IsUnrestricted) || (lockName is not null && !LockClaim.IsAllowed(lockName, permissions)))
         {
             return false;
         }
 
         // Usually one right covers all keys. Then there is no need to look at each.
-        return KeySet.Count == 0 || rights.IsEverything || rights.MayWrite(KeySet.Bounds) || KeySet.All(key => rights.MayWrite(key));
+        return KeySet.Count == 0 || permissions.IsUnrestricted || permissions.MayWrite(KeySet.Bounds) || KeySet.All(key => permissions.MayWrite(key));
     }
 
     internal bool IsOwnedBy(long account) => Owner != 0 && Owner == account;

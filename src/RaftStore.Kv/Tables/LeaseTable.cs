@@ -152,7 +152,7 @@ internal sealed class LeaseTable : Table
 
         if (from != 0 && Find(from) is { } old)
         {
-            if (old.IsOfOneKey)
+            if (old.IsSingleKey)
             {
                 Remove(old);
             }

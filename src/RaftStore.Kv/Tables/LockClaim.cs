@@ -38,7 +38,7 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
     public static bool IsOwner(string text) => text.Length <= MaxTextBytes && Encoding.UTF8.GetByteCount(text) <= MaxTextBytes;
 
     /// <summary>Whether a caller may acquire or release a lock. It needs the permission to write the key with the lock's name.</summary>
-    internal static bool IsAllowed(string name, AccountPermissions rights) => rights.MayWrite(Encoding.UTF8.GetBytes(name));
+    internal static bool IsAllowed(string name, AccountPermissions permissions) => permissions.MayWrite(Encoding.UTF8.GetBytes(name));
 
     internal byte[] ToRecord()
     {

@@ -39,7 +39,7 @@ internal sealed class SettingsTable : Table
 
         _restored = id;
         long value = BinaryPrimitives.ReadInt64LittleEndian(record[sizeof(int)..]);
-        if (value < 0 || (value > setting.Most && !setting.Allows(value)))
+        if (value < 0 || (value > setting.Max && !setting.Allows(value)))
         {
             return false;
         }

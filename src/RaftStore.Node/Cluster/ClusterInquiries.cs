@@ -67,7 +67,7 @@ internal sealed class ClusterInquiries(LoopContext context, PeerRpc calls) : Loo
         bool isVoter = context.Core.Configuration.IsVoter(member.Id);
         if (member.Id == context.Self)
         {
-            return new ClusterMemberView(member, isVoter, false, context.Core.DurableIndex, context.Core.AppliedIndex, 0) { Room = context.Core.Room };
+            return new ClusterMemberView(member, isVoter, false, context.Core.DurableIndex, context.Core.AppliedIndex, 0) { Capacity = context.Core.Capacity };
         }
 
         foreach (MemberProgress known in progress)
@@ -78,7 +78,7 @@ internal sealed class ClusterInquiries(LoopContext context, PeerRpc calls) : Loo
                 return new ClusterMemberView(member, isVoter, known.IsCaughtUp, known.MatchIndex, appliedIndex, known.LastContactMs)
                 {
                     Snapshot = context.SnapshotTransfers.TryGetValue(member.Id, out SnapshotTransfer transfer) ? transfer : null,
-                    Room = known.Room,
+                    Capacity = known.Capacity,
                 };
             }
         }

@@ -49,7 +49,7 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc calls, JobPropos
             return;
         }
 
-        _quotas[member] = Math.Clamp(quotaBytes, Setting.Least, Setting.Most);
+        _quotas[member] = Math.Clamp(quotaBytes, Setting.Min, Setting.Max);
         long current = store.Current.Limits.MemoryQuotaBytes;
         long smallest = Voters().Min(voter => _quotas.GetValueOrDefault(voter, current));
         if (smallest != current)

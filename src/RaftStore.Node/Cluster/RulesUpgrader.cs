@@ -44,7 +44,7 @@ internal sealed class RulesUpgrader(LoopContext context, PeerRpc calls, JobPropo
             }
 
             ClusterStatusCall request = new(context.Self, member, context.Core.Term, context.Ids.Next());
-            long deadlineMs = context.NowMs + context.Options.Raft.LowerElectionTimeoutMs;
+            long deadlineMs = context.NowMs + context.Options.Raft.MinElectionTimeoutMs;
             if (!calls.Ask<ClusterStatusReply>(request, deadlineMs, response => Take(member, response?.MaxRulesVersion)))
             {
                 Take(member, supported: null);

@@ -94,7 +94,7 @@ internal static class AdminRecords
         Name = add.Name,
         PeerAddress = add.PeerAddress,
         ClientAddress = add.ClientAddress,
-        PromotesItself = add.PromotesItself,
+        AutoPromote = add.AutoPromote,
         Replaces = add.Replaces.Value,
         Instance = add.Instance,
     };
@@ -114,7 +114,7 @@ internal static class AdminRecords
             add.Name,
             add.PeerAddress,
             add.ClientAddress,
-            add.PromotesItself,
+            add.AutoPromote,
             new NodeId(add.Replaces),
             add.Instance)),
         { Promote: { } learner } => new ChangeMembership(new PromoteLearner(new NodeId(learner))),

@@ -87,7 +87,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             FrameKind.Heartbeat => new Heartbeat(from, to, term, reader.Number(), reader.Number(), reader.Number(-1), reader.Number(), reader.Number()),
             FrameKind.HeartbeatResponse => new HeartbeatResponse(from, to, term, reader.Number(), reader.Number(), reader.Number())
             {
-                Room = new Room(reader.Bool(), reader.Bool()),
+                Capacity = new Capacity(reader.Bool(), reader.Bool()),
                 MayLead = reader.Bool(),
             },
             FrameKind.AppendEntriesResponse => new AppendEntriesResponse(from, to, term, reader.Bool(), reader.Number(), reader.Number(), reader.Entry()),

@@ -78,8 +78,8 @@ internal static class MessageEncoder
         writer.Int64(response.ReadRound);
         writer.Int64(response.StampMs);
         writer.Int64(response.AppliedIndex);
-        writer.Bool(response.Room.InLog);
-        writer.Bool(response.Room.InMemory);
+        writer.Bool(response.Capacity.InLog);
+        writer.Bool(response.Capacity.InMemory);
         writer.Bool(response.MayLead);
         return writer.Finish();
     }

@@ -16,7 +16,7 @@ internal static class WireRecords
         PeerAddress = member.PeerAddress,
         ClientAddress = member.ClientAddress,
         Instance = member.Instance,
-        PromotesItself = member.PromotesItself,
+        AutoPromote = member.AutoPromote,
         Replaces = member.Replaces.Value,
     };
 
@@ -39,8 +39,8 @@ internal static class WireRecords
         IsCaughtUp = member.IsCaughtUp,
         SnapshotHeldBytes = member.Snapshot?.HeldBytes ?? 0,
         SnapshotBytes = member.Snapshot?.LengthBytes ?? 0,
-        LacksLogSpace = !member.Room.InLog,
-        LacksMemory = !member.Room.InMemory,
+        LacksLogSpace = !member.Capacity.InLog,
+        LacksMemory = !member.Capacity.InMemory,
     };
 
     /// <summary>Returns null if the record is malformed.</summary>
@@ -76,7 +76,7 @@ internal static class WireRecords
             members.Add(new ClusterMemberView(member, record.IsVoter, record.IsCaughtUp, record.MatchIndex, record.AppliedIndex, record.LastContactMs)
             {
                 Snapshot = record.SnapshotBytes > 0 ? new SnapshotTransfer(record.SnapshotHeldBytes, record.SnapshotBytes) : null,
-                Room = new Room(!record.LacksLogSpace, !record.LacksMemory),
+                Capacity = new Capacity(!record.LacksLogSpace, !record.LacksMemory),
             });
         }
 
@@ -91,7 +91,7 @@ internal static class WireRecords
             ? new Member(new NodeId(record.Id), record.Name, record.PeerAddress, record.ClientAddress)
             {
                 Instance = record.Instance,
-                PromotesItself = record.PromotesItself,
+                AutoPromote = record.AutoPromote,
                 Replaces = new NodeId(record.Replaces),
             }
             : null;

@@ -155,7 +155,7 @@ internal sealed class StateComparison(LoopContext context, Applier applier) : Lo
         if (_disputed < 0)
         {
             _disputed = index;
-            _disputeEndsMs = context.NowMs + context.Options.Raft.UpperElectionTimeoutMs;
+            _disputeEndsMs = context.NowMs + context.Options.Raft.MaxElectionTimeoutMs;
             Announce(new StateHash(index, ballot.Own!), wantsAnswer: true);
         }
 

@@ -48,7 +48,7 @@ internal sealed class StateRepair : LoopComponent
         StateComparison comparison,
         (SnapshotScheduler Scheduler, SnapshotInstallation Installation) snapshots,
         SnapshotWorker worker,
-        QuarantineNote? mark)
+        QuarantineInfo? mark)
     {
         _context = context;
         _comparison = comparison;
@@ -128,7 +128,7 @@ internal sealed class StateRepair : LoopComponent
         if (!_isMarked && !_isMarking && _context.NowMs >= _markNotBeforeMs)
         {
             _isMarking = true;
-            _worker.Enqueue(new MarkJob(new QuarantineNote(report.Index, report.OwnHash, report.OtherHash, report.HasMajority)));
+            _worker.Enqueue(new MarkJob(new QuarantineInfo(report.Index, report.OwnHash, report.OtherHash, report.HasMajority)));
         }
 
         if (_status.Stage == RepairStage.None)
@@ -155,7 +155,7 @@ internal sealed class StateRepair : LoopComponent
         if (_context.NowMs - _lastSignMs >= BeginAgainMs)
         {
             // This pass applies the entries held back, and the next tick starts again.
-            _context.Core.KeepsCommitted = false;
+            _context.Core.IsApplyPaused = false;
             _status = default;
         }
         else if (_asked != (_context.Core.Leader, _context.Core.Term) || _context.NowMs >= _askAgainMs)
@@ -236,7 +236,7 @@ internal sealed class StateRepair : LoopComponent
             return;
         }
 
-        _context.Core.KeepsCommitted = false;
+        _context.Core.IsApplyPaused = false;
         _status = _status with { Stage = RepairStage.None };
         if (_isWanted)
         {
@@ -266,7 +266,7 @@ internal sealed class StateRepair : LoopComponent
     private void Fetch()
     {
         _leastIndex = _installation.LeastIndex;
-        _context.Core.KeepsCommitted = true;
+        _context.Core.IsApplyPaused = true;
         _status = new RepairStatus(RepairStage.Waiting, 0, 0, 0);
         _lastSignMs = _context.NowMs;
         Ask();
@@ -285,7 +285,7 @@ internal sealed class StateRepair : LoopComponent
 
     private void Lift()
     {
-        _context.Core.KeepsCommitted = false;
+        _context.Core.IsApplyPaused = false;
         _isWanted = true;
         _status = _status with { Stage = RepairStage.Lifting };
         _worker.Enqueue(new UnmarkJob());

@@ -240,7 +240,7 @@ internal sealed class Applier
                 _isInEntry = true;
             }
 
-            return _store!.GoOn(VersionsAtOnce, out result);
+            return _store!.Continue(VersionsAtOnce, out result);
         }
         catch (Exception cause)
         {

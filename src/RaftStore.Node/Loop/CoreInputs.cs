@@ -21,7 +21,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
         inputs.Add<AppendEntries>(Take);
         inputs.Add<LogFinished>(Take);
         inputs.Add<PeerChange>(Take);
-        inputs.Add<Backlog>(_core.Take);
+        inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
         inputs.Add<MemoryReport>(report => context.IsLowOnMemory = report.IsLow);
     }
@@ -29,7 +29,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
     public override void Tick()
     {
         log.LookAtSpace();
-        _core.Room = new Room(log.HasSpace, !context.IsLowOnMemory);
+        _core.Capacity = new Capacity(log.HasSpace, !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
 

@@ -6,7 +6,7 @@ namespace RaftStore.Node.Loop;
 /// together, this node can probably not reach a majority, and callers are told at once to ask another node. Pump thread.</summary>
 internal sealed class LeaderAbsence(LoopContext context) : LoopComponent
 {
-    private readonly long _patienceMs = (long)context.Options.Raft.UpperElectionTimeoutMs + context.Options.Raft.LowerElectionTimeoutMs;
+    private readonly long _patienceMs = (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;
     private long _sinceMs = context.NowMs;
 
     /// <summary>True if there is no point in waiting any longer for an election.</summary>

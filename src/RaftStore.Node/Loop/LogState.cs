@@ -41,7 +41,7 @@ internal sealed class LogState
 
     /// <summary>False while the disk is full: new entries would use up the reserve, and nothing pending will change that, or a snapshot of the state
     /// would no longer fit.</summary>
-    public bool HasSpace => Shortage is null && (MakesSpace || _reservedBytes >= _reserveBytes + _lackedBytes);
+    public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _lackedBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
     public DiskShortage? Shortage { get; private set; }
@@ -62,7 +62,7 @@ internal sealed class LogState
     public SyncTimes SyncTimes { get; } = new();
 
     /// <summary>True while the log's thread is making space, so that entries that do not fit can wait for it.</summary>
-    public bool MakesSpace { get; private set; }
+    public bool IsPreallocating { get; private set; }
 
     /// <summary>True if this many bytes fit next to the pending requests without touching the reserve. If they do not fit although there is space,
     /// they wait until the disk has answered.</summary>
@@ -124,7 +124,7 @@ internal sealed class LogState
             SyncTimes.Add(completion.SyncMicroseconds);
         }
 
-        Reserved(completion.ReservedBytes, completion.MakesSpace);
+        Reserved(completion.ReservedBytes, completion.IsPreallocating);
         if (completion.Token.Value > _purgedAfter.Value)
         {
             LengthBytes = completion.LogBytes;
@@ -139,7 +139,7 @@ internal sealed class LogState
     }
 
     /// <summary>Checks whether there is space again. A node that refuses every write hears nothing from its log, so it has to ask.</summary>
-    public void LookAtSpace() => Reserved(_writer.ReservedBytes, _writer.MakesSpace);
+    public void LookAtSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
     /// <summary>How many bytes of the log a snapshot of the present state would free at least. Only whole segments are deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
@@ -150,8 +150,8 @@ internal sealed class LogState
         long freeBytes = _writer.FreeBytes;
         Shortage = freeBytes < neededBytes ? new DiskShortage(freeBytes, neededBytes) : null;
         IsDiskFilling = freeBytes < neededBytes + (SegmentsAhead * (long)_writer.SegmentBytes);
-        _writer.KeptFreeBytes = neededBytes;
-        _writer.YieldsSpace = IsDiskFilling;
+        _writer.MinFreeBytes = neededBytes;
+        _writer.ReleasesSpace = IsDiskFilling;
     }
 
     /// <summary>Entries after this one can be read from disk.</summary>
@@ -176,7 +176,7 @@ internal sealed class LogState
     private void Reserved(long bytes, bool makesSpace)
     {
         _reservedBytes = bytes;
-        MakesSpace = makesSpace;
+        IsPreallocating = makesSpace;
         _lackedBytes = HasSpace ? 0 : _lackedBytes;
     }
 }

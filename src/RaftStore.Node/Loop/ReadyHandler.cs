@@ -56,7 +56,7 @@ internal sealed class ReadyHandler(
             reads.IndexFailed(read);
         }
 
-        ready.BacklogWanted.ForEach(backlogs.Enqueue);
+        ready.LogFetchRequests.ForEach(backlogs.Enqueue);
         foreach (NodeId peer in ready.SnapshotsWanted)
         {
             snapshots.Out.Wanted(peer);

@@ -41,16 +41,16 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
         bool isAlone = _isFirst && log.IsIdle;
         long costWithIt = _logCost + LogState.CostOf(bytes);
         bool fits = log.HasSpaceFor(isAlone ? bytes : costWithIt, makesRoom);
-        bool neverFits = !fits && isAlone && !log.MakesSpace;
+        bool neverFits = !fits && isAlone && !log.IsPreallocating;
         if (neverFits && !makesRoom)
         {
             log.Lacks(costWithIt);
         }
 
-        if (neverFits || (!makesRoom && !(log.HasSpace && context.Core.HasRoomOnMajority)))
+        if (neverFits || (!makesRoom && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
             // If others have room, this leader is about to hand over to one of them. The node that forwarded a write should not send it again at once.
-            bool handsOver = !makesRoom && !log.HasSpace && context.Core.HasRoomOnMajority && !context.Core.Configuration.IsSoleVoter(context.Self);
+            bool handsOver = !makesRoom && !log.HasSpace && context.Core.HasCapacityOnMajority && !context.Core.Configuration.IsSoleVoter(context.Self);
             return !handsOver ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
         }
 

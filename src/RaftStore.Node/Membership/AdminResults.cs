@@ -8,7 +8,7 @@ internal static class AdminResults
 {
     public static AdminResult Of(MembershipStatus status) => status switch
     {
-        MembershipStatus.AlreadySo => AdminResult.AlreadySo,
+        MembershipStatus.Unchanged => AdminResult.Unchanged,
         MembershipStatus.NoSuchMember => AdminResult.NoSuchMember,
         MembershipStatus.NameOrAddressTaken => AdminResult.NameOrAddressTaken,
         MembershipStatus.ClaimedByAnother => AdminResult.ClaimedByAnother,
@@ -22,7 +22,7 @@ internal static class AdminResults
 
     public static AdminResult Of(TransferStatus status) => status switch
     {
-        TransferStatus.AlreadyLeads => AdminResult.AlreadySo,
+        TransferStatus.AlreadyLeader => AdminResult.Unchanged,
         TransferStatus.NoSuchVoter => AdminResult.NoSuchVoter,
         TransferStatus.Lagging => AdminResult.Lagging,
         _ => throw new NotSupportedException($"Unknown status {status}."),

@@ -11,14 +11,14 @@ namespace RaftStore.Node.Recovery;
 /// <param name="Cluster">The cluster that it comes from.</param>
 /// <param name="Metadata">The last entry included, the members, the length.</param>
 /// <param name="Facts">What it contains.</param>
-public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, KvSnapshotFacts Facts)
+public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, KvSnapshotInfo Facts)
 {
     /// <summary>Reads the whole file and verifies every checksum and the state hash, with only one version in memory at a time.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message has the offset.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static BackupFile Check(IFileSystem files, string path)
     {
-        (SnapshotFileReader reader, KvSnapshotFacts facts) = Read(files, path, new KvSnapshotLoader(checksOnly: true), loader => loader.Check());
+        (SnapshotFileReader reader, KvSnapshotInfo facts) = Read(files, path, new KvSnapshotLoader(checksOnly: true), loader => loader.Check());
         if (facts.AppliedIndex != reader.Metadata.LastIncluded.Index || facts.ClusterTimeMs != reader.Metadata.ClusterTimeMs)
         {
             throw new DataDirectoryException(path, -1,
@@ -37,7 +37,7 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     {
         try
         {
-            using SnapshotFileReader reader = SnapshotFileReader.OpenKept(files, path);
+            using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(files, path);
             for (ReadOnlyMemory<byte> block = reader.ReadBlock(); !block.IsEmpty; block = reader.ReadBlock())
             {
                 loader.Add(block.Span);

@@ -30,7 +30,7 @@ public static class NodeRecovery
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static RecoveredNode Recover(
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,
-            Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.CatchUpBytesDefault)
+            Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.DefaultCatchUpBytes)
     {
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
         StateReplay replay = new(snapshots, identity.Founders, logCacheBytes, report)

@@ -45,7 +45,7 @@ public sealed record QuorumLossRecovery
     public required long TornBytes { get; init; }
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
-    public QuarantineNote? Quarantine { get; init; }
+    public QuarantineInfo? Quarantine { get; init; }
 
     /// <summary>How the replay differs from what the log's writer computed; null if it does not.</summary>
     public string? Mismatch { get; init; }
@@ -70,7 +70,7 @@ public sealed record QuorumLossRecovery
             throw new DataDirectoryException(directory.Path, -1, "this directory never belonged to a formed cluster, so there is nothing to recover");
         }
 
-        SnapshotStore snapshots = SnapshotStore.OpenUnchanged(files, directory.SnapshotPath, identity.Cluster);
+        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster);
         List<SkippedEntry> skipped = [];
         long skippedRequests = 0;
         StateReplay replay = new(snapshots, identity.Founders, maxKeptBytes: 0)
@@ -122,7 +122,7 @@ public sealed record QuorumLossRecovery
     {
         directory.DiscardReplacement();
         plan.Write(files, directory.ReplacementPath, Store, Last.Term);
-        directory.TakeReplacement();
+        directory.CommitReplacement();
     }
 }
 

@@ -36,7 +36,7 @@ internal sealed record GiveUpOldSends;
 internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
 
 /// <summary>Mark this node as quarantined.</summary>
-internal sealed record MarkJob(QuarantineNote Note);
+internal sealed record MarkJob(QuarantineInfo Note);
 
 /// <summary>Remove that mark.</summary>
 internal sealed record UnmarkJob;

@@ -67,7 +67,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         }
         catch (DataDirectoryException damage)
         {
-            store.Distrust(refused.File);
+            store.MarkDamaged(refused.File);
             reports.AddEvent(new SnapshotDamaged(refused.File.Metadata, damage.Diagnosis));
             for (int i = _sends.Count - 1; i >= 0; i--)
             {

@@ -60,9 +60,9 @@ public sealed record AddLearnerRecord
     [ProtoMember(3), DefaultValue("")]
     public string ClientAddress { get; init; } = "";
 
-    /// <inheritdoc cref="MemberRecord.PromotesItself"/>
+    /// <inheritdoc cref="MemberRecord.AutoPromote"/>
     [ProtoMember(4)]
-    public bool PromotesItself { get; init; }
+    public bool AutoPromote { get; init; }
 
     /// <inheritdoc cref="MemberRecord.Replaces"/>
     [ProtoMember(5)]

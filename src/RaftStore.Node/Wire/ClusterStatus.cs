@@ -116,7 +116,7 @@ public sealed record MemberRecord
 
     /// <summary>Whether the leader gives it a vote once it keeps up.</summary>
     [ProtoMember(6)]
-    public bool PromotesItself { get; init; }
+    public bool AutoPromote { get; init; }
 
     /// <summary>The member that it replaces when it gets a vote; 0 for none.</summary>
     [ProtoMember(7)]

@@ -11,7 +11,7 @@ namespace RaftStore.Raft.Core;
 public sealed partial class RaftNode
 {
     private readonly CoreState _state;
-    private readonly Hearing _hearing;
+    private readonly TermGuard _termGuard;
     private Role _role;
 
     /// <summary>Starts as a follower in the term that the disk held.</summary>
@@ -21,7 +21,7 @@ public sealed partial class RaftNode
     {
         options.Validate();
         _state = new CoreState(options, initial);
-        _hearing = new Hearing(_state);
+        _termGuard = new TermGuard(_state);
         _role = new Follower(_state);
         _role.Enter();
         _state.Election.Reset();
@@ -43,13 +43,13 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Handles a message. A message that makes no sense (another receiver, misaligned batches, an impossible term) is dropped.</summary>
-    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="Hearing"/> decides whether the message counts, since two
+    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="TermGuard"/> decides whether the message counts, since two
     /// nodes may know different configurations for a while.</remarks>
     /// <exception cref="LostEntriesException">The leader knows of entries that this node acknowledged but no longer has.</exception>
     /// <exception cref="RaftInvariantException">A safety rule is broken.</exception>
     public void Step(Message message)
     {
-        if (message.To != Id || message.From == Id || message.From.IsNone || !MessageChecks.IsSane(message) || !_hearing.MayHear(message, _role))
+        if (message.To != Id || message.From == Id || message.From.IsNone || !MessageChecks.IsSane(message) || !_termGuard.MayHear(message, _role))
         {
             _state.DroppedMessages++;
             return;
@@ -58,7 +58,7 @@ public sealed partial class RaftNode
         switch (message)
         {
             case PreVoteRequest request:
-                Voter.Answer(request, _state, mayGrant: !_role.IsInContactWithLeader && _hearing.IsCredible(request, _role));
+                VoteRules.Answer(request, _state, mayGrant: !_role.IsInContactWithLeader && _termGuard.IsCredible(request, _role));
                 return;
             case VoteRequest { IsTransfer: false } request when request.Term > Term && _role.IsInContactWithLeader:
                 // Thesis §4.2.3: while there is a leader, a node that cannot hear it changes neither terms nor votes.
@@ -78,7 +78,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (!_hearing.Believes(message, _role))
+        if (!_termGuard.Believes(message, _role))
         {
             _state.DroppedMessages++;
             return;
@@ -169,13 +169,13 @@ public sealed partial class RaftNode
     }
 
     /// <summary>What this node has room for. If room is short, it hands its leadership to a voter with more, and lets others campaign first.</summary>
-    public Room Room { get => _state.Room; set => _state.Room = value; }
+    public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
     /// <summary>Why this node last stopped leading; has no meaning while it leads.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;
 
     /// <summary>False if too few voters have room in their logs, so that proposals to this leader might never commit.</summary>
-    public bool HasRoomOnMajority => _role is not Leader leader || leader.HasRoomOnMajority;
+    public bool HasCapacityOnMajority => _role is not Leader leader || leader.HasCapacityOnMajority;
 
     /// <summary>Call this when the connection to a peer broke or is new. Messages in flight are lost, so the peer is probed again.</summary>
     public void PeerUnreachable(NodeId peer)
@@ -190,7 +190,7 @@ public sealed partial class RaftNode
     public void ForbidLeading()
     {
         _state.MayLead = false;
-        _state.StepDownReason = StepDownReason.StateWrong;
+        _state.StepDownReason = StepDownReason.StateCorrupt;
         GoOnAs(_role.Kind == RaftRole.Follower ? _role : new Follower(_state));
     }
 
@@ -199,10 +199,10 @@ public sealed partial class RaftNode
 
     /// <summary>While true, nothing is handed out to be applied. The node keeps voting and replicating while it fetches another state to replace its
     /// own.</summary>
-    public bool KeepsCommitted
+    public bool IsApplyPaused
     {
-        get => _state.KeepsCommitted;
-        set => _state.KeepsCommitted = value;
+        get => _state.IsApplyPaused;
+        set => _state.IsApplyPaused = value;
     }
 
     /// <summary>Replaces this node's applied state with a durable snapshot, whose entries are all committed here. The log stays as it is. The caller must
@@ -210,8 +210,8 @@ public sealed partial class RaftNode
     /// <exception cref="RaftInvariantException">It ends before the applied state, beyond the committed entries, or inside a batch.</exception>
     public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
 
-    /// <summary>Takes the entries that <see cref="Ready.BacklogWanted"/> asked for, or the answer that they are gone.</summary>
-    public void Take(Backlog backlog) => (_role as Leader)?.Take(backlog);
+    /// <summary>Takes the entries that <see cref="Ready.LogFetchRequests"/> asked for, or the answer that they are gone.</summary>
+    public void LogFetched(LogFetchResponse fetched) => (_role as Leader)?.LogFetched(fetched);
 
     /// <summary>Call this when the transfer of a snapshot to that peer has ended: the peer answered with the whole length, or the sender gave up. The peer is
     /// probed for what it needs next. A later heartbeat response would show the same; this saves waiting for it.</summary>
@@ -242,7 +242,7 @@ public sealed partial class RaftNode
 
         Invariant.Check(!wasReset || _role.Kind != RaftRole.Leader,
             $"the leader of term {Term} lacks entry {snapshot.LastIncluded}, which is committed");
-        _state.Freshness.Applied(AppliedIndex);
+        _state.Staleness.Applied(AppliedIndex);
         if (_role is Follower follower)
         {
             follower.Installed(snapshot, wasReset);
@@ -256,7 +256,7 @@ public sealed partial class RaftNode
         switch (message)
         {
             case VoteRequest request:
-                if (Voter.Answer(request, _state))
+                if (VoteRules.Answer(request, _state))
                 {
                     // Figure 2, rules for followers: granting a vote restarts the election timeout.
                     _state.Election.Reset();

@@ -93,6 +93,6 @@ public sealed partial class RaftNode
             return quorumAgeMs;
         }
 
-        return _state.Freshness.AsOfMs < 0 ? -1 : Math.Max(0, nowMs - _state.Freshness.AsOfMs);
+        return _state.Staleness.AsOfMs < 0 ? -1 : Math.Max(0, nowMs - _state.Staleness.AsOfMs);
     }
 }

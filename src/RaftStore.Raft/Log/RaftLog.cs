@@ -57,7 +57,7 @@ internal sealed class RaftLog
 
     /// <summary>The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before it. The index must be
     /// after <see cref="Base"/>.</summary>
-    public int PlaceOf(long index)
+    public int PositionOf(long index)
     {
         Invariant.Check(index > Base.Index, $"entry {index} is not in memory, which begins after {Base}");
         int low = 0;
@@ -92,7 +92,7 @@ internal sealed class RaftLog
         }
 
         // Terms rise along the log, and usually everything in memory has the same one.
-        return this[0].Term == Last.Term ? Last.Term : this[PlaceOf(index)].Term;
+        return this[0].Term == Last.Term ? Last.Term : this[PositionOf(index)].Term;
     }
 
     /// <summary>True if this log holds that entry and it ends a batch (or is <see cref="Base"/>).</summary>
@@ -147,7 +147,7 @@ internal sealed class RaftLog
     public void TruncateFrom(long index)
     {
         Invariant.Check(index > AppliedIndex, $"entries from {index} onwards cannot be removed: {AppliedIndex} is applied");
-        int place = PlaceOf(index);
+        int place = PositionOf(index);
         Invariant.Check(
             place < Count && this[place].FirstIndex == index,
             $"entries from {index} onwards cannot be removed: no batch begins there, and the log ends in {Last}");
@@ -165,7 +165,7 @@ internal sealed class RaftLog
     public void ApplyTo(long index)
     {
         Invariant.Check(index > AppliedIndex && index <= Last.Index, $"cannot apply up to {index}: {AppliedIndex} is applied, and the log ends in {Last}");
-        for (int place = PlaceOf(AppliedIndex + 1); place < Count && this[place].LastIndex <= index; place++)
+        for (int place = PositionOf(AppliedIndex + 1); place < Count && this[place].LastIndex <= index; place++)
         {
             EntryBatch batch = this[place];
             UnappliedBytes -= batch.LengthBytes;

@@ -116,7 +116,7 @@ public sealed class Configuration
         return new Configuration(Voters, [], Learners, NextId);
     }
 
-    private static Member AsVoter(Member member) => member with { PromotesItself = false, Replaces = NodeId.None };
+    private static Member AsVoter(Member member) => member with { AutoPromote = false, Replaces = NodeId.None };
 
     private Member[] Outgoing() => [.. Members.Where(member => OutgoingIds.BinarySearch(member.Id) >= 0)];
 

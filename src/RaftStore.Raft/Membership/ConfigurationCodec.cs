@@ -34,7 +34,7 @@ public static class ConfigurationCodec
     private const int MemberHeaderBytes = 17;
     private const byte Votes = 1;
     private const byte VotedBefore = 2;
-    private const byte PromotesItself = 4;
+    private const byte AutoPromote = 4;
 
     private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
@@ -54,7 +54,7 @@ public static class ConfigurationCodec
             bool votes = configuration.KeepsVote(member.Id);
             bool votedBefore = configuration.OutgoingIds.AsSpan().BinarySearch(member.Id) >= 0;
             BinaryPrimitives.WriteUInt32LittleEndian(record, member.Id.Value);
-            record[4] = (byte)((votes ? Votes : 0) | (votedBefore ? VotedBefore : 0) | (member.PromotesItself ? PromotesItself : 0));
+            record[4] = (byte)((votes ? Votes : 0) | (votedBefore ? VotedBefore : 0) | (member.AutoPromote ? AutoPromote : 0));
             BinaryPrimitives.WriteUInt32LittleEndian(record[5..], member.Replaces.Value);
             BinaryPrimitives.WriteUInt64LittleEndian(record[9..], member.Instance);
             target.Advance(MemberHeaderBytes);
@@ -139,14 +139,14 @@ public static class ConfigurationCodec
         NodeId replaces = new(BinaryPrimitives.ReadUInt32LittleEndian(bytes[5..]));
         ulong instance = BinaryPrimitives.ReadUInt64LittleEndian(bytes[9..]);
         bytes = bytes[MemberHeaderBytes..];
-        if ((flags & ~(Votes | VotedBefore | PromotesItself)) != 0
+        if ((flags & ~(Votes | VotedBefore | AutoPromote)) != 0
             || !TryReadText(ref bytes, out string? name) || !TryReadText(ref bytes, out string? peer) || !TryReadText(ref bytes, out string? client)
                 || name.Length == 0)
         {
             return false;
         }
 
-        member = new Member(id, name, peer, client) { Instance = instance, PromotesItself = (flags & PromotesItself) != 0, Replaces = replaces };
+        member = new Member(id, name, peer, client) { Instance = instance, AutoPromote = (flags & AutoPromote) != 0, Replaces = replaces };
         return true;
     }
 

@@ -12,7 +12,7 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
     public ulong Instance { get; init; }
 
     /// <summary>For a learner: the leader makes it a voter once it has caught up. Has no meaning for a voter.</summary>
-    public bool PromotesItself { get; init; }
+    public bool AutoPromote { get; init; }
 
     /// <summary>For a learner: the voter that it replaces. That voter leaves in the same change that promotes the learner.</summary>
     public NodeId Replaces { get; init; }

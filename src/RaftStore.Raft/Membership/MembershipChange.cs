@@ -7,10 +7,10 @@ public abstract record MembershipChange;
 /// <param name="Name">Its name, which no other member may have, except the one that <paramref name="Replaces"/> names.</param>
 /// <param name="PeerAddress">host:port where peers reach it.</param>
 /// <param name="ClientAddress">URL where clients reach it; empty if not known.</param>
-/// <param name="PromotesItself">The leader makes it a voter once it has caught up.</param>
+/// <param name="AutoPromote">The leader makes it a voter once it has caught up.</param>
 /// <param name="Replaces">The voter that leaves in the change that promotes this one, if any.</param>
 /// <param name="Instance">The data directory that claims its id; 0 if none has yet.</param>
-public sealed record AddLearner(string Name, string PeerAddress, string ClientAddress, bool PromotesItself, NodeId Replaces, ulong Instance) : MembershipChange;
+public sealed record AddLearner(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance) : MembershipChange;
 
 /// <summary>Makes a learner a voter; refused until it has caught up.</summary>
 public sealed record PromoteLearner(NodeId Id) : MembershipChange;
@@ -34,7 +34,7 @@ public enum MembershipStatus
     Appended,
 
     /// <summary>Nothing needs to change.</summary>
-    AlreadySo,
+    Unchanged,
 
     /// <summary>This node does not lead, or is handing its leadership over.</summary>
     NotLeader,

@@ -67,7 +67,7 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
 public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
 {
     /// <summary>What the sender has room for.</summary>
-    public Room Room { get; init; } = Room.Enough;
+    public Capacity Capacity { get; init; } = Capacity.Enough;
 
     /// <summary>False if the sender's state is known to be wrong, so that it would refuse to lead.</summary>
     public bool MayLead { get; init; } = true;

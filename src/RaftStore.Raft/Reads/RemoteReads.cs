@@ -49,7 +49,7 @@ internal sealed class RemoteReads(CoreState state)
     public void FailOverdue()
     {
         int overdue = 0;
-        while (overdue < _asked.Count && state.NowMs - _asked[overdue].AskedMs > state.Options.LowerElectionTimeoutMs / 2)
+        while (overdue < _asked.Count && state.NowMs - _asked[overdue].AskedMs > state.Options.MinElectionTimeoutMs / 2)
         {
             Fail(_asked[overdue].Id);
             overdue++;

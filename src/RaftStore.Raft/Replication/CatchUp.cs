@@ -13,12 +13,12 @@ internal sealed class CatchUp(RaftOptions options, long lastIndex, long nowMs)
     {
         if (learner.MatchIndex >= _target && learner.AppliedIndex >= _target && learner.LastContactMs >= _startMs)
         {
-            _lastRoundWasShort = nowMs - _startMs < options.LowerElectionTimeoutMs;
+            _lastRoundWasShort = nowMs - _startMs < options.MinElectionTimeoutMs;
             _target = lastIndex;
             _startMs = nowMs;
         }
     }
 
     /// <summary>True if the last round was short and the current one is not long either.</summary>
-    public bool IsDone(long nowMs) => _lastRoundWasShort && nowMs - _startMs < options.LowerElectionTimeoutMs;
+    public bool IsDone(long nowMs) => _lastRoundWasShort && nowMs - _startMs < options.MinElectionTimeoutMs;
 }

@@ -7,7 +7,7 @@ namespace RaftStore.Raft.Replication;
 internal sealed class InflightWindow(RaftOptions options)
 {
     private readonly Queue<(long LastIndex, long Bytes)> _unacknowledged = new();
-    private readonly Queue<long> _onTheWay = new();
+    private readonly Queue<long> _inTransit = new();
 
     /// <summary>Unacknowledged bytes.</summary>
     public long Bytes { get; private set; }
@@ -16,25 +16,25 @@ internal sealed class InflightWindow(RaftOptions options)
     public int Count => _unacknowledged.Count;
 
     /// <summary>Messages that may not have arrived yet.</summary>
-    public int OnTheWay => _onTheWay.Count;
+    public int InTransit => _inTransit.Count;
 
     /// <summary>The maximum size of the next message in bytes; 0 or less if none may be sent. An empty window allows any size.</summary>
-    public long BytesFree => OnTheWay >= options.MaxInflightMessages ? 0 : options.MaxInflightBytes - Bytes;
+    public long BytesFree => InTransit >= options.MaxInflightMessages ? 0 : options.MaxInflightBytes - Bytes;
 
     /// <summary>Records that a message with entries up to <paramref name="lastIndex"/> is sent.</summary>
     public void Add(long lastIndex, long bytes)
     {
         _unacknowledged.Enqueue((lastIndex, bytes));
-        _onTheWay.Enqueue(lastIndex);
+        _inTransit.Enqueue(lastIndex);
         Bytes += bytes;
     }
 
     /// <summary>Records that the follower has everything up to <paramref name="index"/>, but perhaps not on its disk.</summary>
     public void ArrivedTo(long index)
     {
-        while (_onTheWay.TryPeek(out long first) && first <= index)
+        while (_inTransit.TryPeek(out long first) && first <= index)
         {
-            _onTheWay.Dequeue();
+            _inTransit.Dequeue();
         }
     }
 
@@ -52,7 +52,7 @@ internal sealed class InflightWindow(RaftOptions options)
     public void Clear()
     {
         _unacknowledged.Clear();
-        _onTheWay.Clear();
+        _inTransit.Clear();
         Bytes = 0;
     }
 }

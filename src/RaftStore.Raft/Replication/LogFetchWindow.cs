@@ -3,7 +3,7 @@ using RaftStore.Raft.Log;
 namespace RaftStore.Raft.Replication;
 
 /// <summary>The entries read ahead from the log on disk for a follower that needs ones no longer in memory. It holds at most twice
-/// <see cref="RaftOptions.BacklogBytes"/>, except for a single larger batch.</summary>
+/// <see cref="RaftOptions.LogFetchBytes"/>, except for a single larger batch.</summary>
 internal sealed class LogFetchWindow(RaftOptions options)
 {
     private RaftLog? _piece;
@@ -13,7 +13,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
     public long Bytes => _piece?.UnappliedBytes ?? 0;
 
     /// <summary>True if it is time to read more, so that the next entries are ready when these have been sent.</summary>
-    public bool IsLow => Bytes < options.BacklogBytes;
+    public bool IsLow => Bytes < options.LogFetchBytes;
 
     /// <summary>The piece that continues with that entry, which begins a batch; null if it is not held. Earlier entries are released.</summary>
     public RaftLog? From(long index)
@@ -40,24 +40,24 @@ internal sealed class LogFetchWindow(RaftOptions options)
             return null;
         }
 
-        _asked = new LogFetchRequest(follower, term, notAfter, upTo, options.BacklogBytes);
+        _asked = new LogFetchRequest(follower, term, notAfter, upTo, options.LogFetchBytes);
         return _asked;
     }
 
     /// <summary>Stores the entries that were read.</summary>
     /// <returns>False if they do not answer the last request.</returns>
-    public bool TryTake(Backlog backlog)
+    public bool TryTake(LogFetchResponse fetched)
     {
-        if (_asked != backlog.Request)
+        if (_asked != fetched.Request)
         {
             return false;
         }
 
         _asked = null;
-        if (backlog.Before is EntryId before)
+        if (fetched.Before is EntryId before)
         {
             _piece = _piece?.Last == before ? _piece : new RaftLog(before, clusterTimeMs: 0, catchUpBytes: 0);
-            foreach (EntryBatch batch in backlog.Batches)
+            foreach (EntryBatch batch in fetched.Batches)
             {
                 _piece.Append(batch);
             }

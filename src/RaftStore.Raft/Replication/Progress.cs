@@ -44,7 +44,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public EntryId Frontier { get; private set; }
 
     /// <summary>The entries read for it from the log on disk.</summary>
-    public LogFetchWindow Backlog { get; } = new(options);
+    public LogFetchWindow Fetched { get; } = new(options);
 
     /// <summary>The messages in flight to it in Replicate.</summary>
     public InflightWindow Inflight { get; } = new(options);
@@ -68,7 +68,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public long AppliedIndex { get; set; }
 
     /// <summary>The room it last reported.</summary>
-    public Room Room { get; set; } = Room.Enough;
+    public Capacity Capacity { get; set; } = Capacity.Enough;
 
     /// <summary>False if it last reported that it may not lead.</summary>
     public bool MayLead { get; set; } = true;
@@ -183,7 +183,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     {
         BecomeProbe(highest.Index + 1);
         _maxTerm = highest.Term;
-        Backlog.Clear();
+        Fetched.Clear();
     }
 
     /// <summary>Waits until a snapshot has brought the follower to <paramref name="leastIndex"/>, where the log on disk begins.</summary>
@@ -191,7 +191,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     {
         State = ProgressState.Snapshot;
         LeastIndex = leastIndex;
-        Backlog.Clear();
+        Fetched.Clear();
         Inflight.Clear();
     }
 
@@ -206,7 +206,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     }
 
     /// <summary>True if it has left, and has either applied the entry that removed it or been silent for two election timeouts.</summary>
-    public bool HasGone(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.UpperElectionTimeoutMs);
+    public bool HasGone(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
 
     /// <summary>True if an answer has been missing for so long that the leader should ask.</summary>
     public bool IsOverdue(long nowMs) => (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0) && nowMs - _awaitedSinceMs > _patienceMs;
@@ -215,7 +215,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public void Inquired(long nowMs)
     {
         _awaitedSinceMs = nowMs;
-        _patienceMs = Math.Min(2 * _patienceMs, options.UpperElectionTimeoutMs);
+        _patienceMs = Math.Min(2 * _patienceMs, options.MaxElectionTimeoutMs);
     }
 
     /// <summary>Resets the wait for an answer to its shortest, because the connection is new.</summary>

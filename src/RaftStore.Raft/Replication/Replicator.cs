@@ -106,15 +106,15 @@ internal sealed class Replicator
 
     /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has answered lately and has
     /// nearly all entries, because the ones it lacks will use up the room that it reports.</summary>
-    public bool HasRoomOnMajority()
+    public bool HasCapacityOnMajority()
     {
-        bool isSomebodyFull = !_state.Room.InLog;
+        bool isSomebodyFull = !_state.Capacity.InLog;
         foreach (Progress follower in _followers)
         {
-            isSomebodyFull |= !follower.Room.InLog;
+            isSomebodyFull |= !follower.Capacity.InLog;
         }
 
-        return !isSomebodyFull || ReachedByMajority(_state.Room.InLog ? 1 : 0, HasRoom) > 0;
+        return !isSomebodyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasRoom) > 0;
     }
 
     /// <summary>Sends every follower as much as its state and window allow.</summary>
@@ -235,19 +235,19 @@ internal sealed class Replicator
     }
 
     /// <summary>Called when entries requested from the log on disk have arrived, or are gone.</summary>
-    public void Take(Backlog backlog)
+    public void LogFetched(LogFetchResponse fetched)
     {
-        if (Find(backlog.Request.Follower) is not { } follower || !follower.Backlog.TryTake(backlog))
+        if (Find(fetched.Request.Follower) is not { } follower || !follower.Fetched.TryTake(fetched))
         {
             return;
         }
 
-        if (backlog.Before is not EntryId before)
+        if (fetched.Before is not EntryId before)
         {
-            follower.BecomeSnapshot(backlog.LogBaseIndex);
+            follower.BecomeSnapshot(fetched.LogBaseIndex);
             _state.Output.Gathered.SnapshotsWanted.Add(follower.Id);
         }
-        else if (follower is { State: ProgressState.Probe, CanSend: true } && follower.NextIndex == backlog.Request.NotAfter.Index + 1)
+        else if (follower is { State: ProgressState.Probe, CanSend: true } && follower.NextIndex == fetched.Request.NotAfter.Index + 1)
         {
             follower.BecomeProbe(Math.Max(before.Index, follower.MatchIndex) + 1);
         }
@@ -279,7 +279,7 @@ internal sealed class Replicator
     private long HasRoom(Progress follower)
     {
         bool hasAnswered = _state.NowMs - follower.LastContactMs <= 3L * _state.Options.HeartbeatIntervalMs;
-        return follower.Room.InLog && hasAnswered && !LacksMoreThan(_state.Options.MaxInflightBytes, follower) ? 1 : 0;
+        return follower.Capacity.InLog && hasAnswered && !LacksMoreThan(_state.Options.MaxInflightBytes, follower) ? 1 : 0;
     }
 
     private bool LacksMoreThan(long bytes, Progress follower)
@@ -341,16 +341,16 @@ internal sealed class Replicator
         RaftLog log = _state.Log;
         if (follower.NextIndex > log.Base.Index)
         {
-            follower.Backlog.Clear();
+            follower.Fetched.Clear();
             return log;
         }
 
-        RaftLog? piece = follower.Backlog.From(follower.NextIndex);
+        RaftLog? piece = follower.Fetched.From(follower.NextIndex);
         if (piece is null)
         {
             Want(follower, new EntryId(follower.NextIndex - 1, follower.MaxTerm));
         }
-        else if (follower.Backlog.IsLow && piece.Last.Index < log.Base.Index)
+        else if (follower.Fetched.IsLow && piece.Last.Index < log.Base.Index)
         {
             Want(follower, piece.Last);
         }
@@ -360,9 +360,9 @@ internal sealed class Replicator
 
     private void Want(Progress follower, EntryId notAfter)
     {
-        if (follower.Backlog.Ask(follower.Id, _state.Term, notAfter, _state.Log.Base.Index) is { } request)
+        if (follower.Fetched.Ask(follower.Id, _state.Term, notAfter, _state.Log.Base.Index) is { } request)
         {
-            _state.Output.Gathered.BacklogWanted.Add(request);
+            _state.Output.Gathered.LogFetchRequests.Add(request);
         }
     }
 
@@ -373,7 +373,7 @@ internal sealed class Replicator
             return false;
         }
 
-        int place = log.PlaceOf(follower.NextIndex);
+        int place = log.PositionOf(follower.NextIndex);
         EntryId prev = place == 0 ? log.Base : log[place - 1].Last;
         Invariant.Check(prev.Index == follower.NextIndex - 1, $"no batch begins at the next index {follower.NextIndex} of {follower.Id}");
         int count = CountThatFits(log, follower, place, out long bytes);

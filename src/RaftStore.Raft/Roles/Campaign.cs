@@ -17,11 +17,11 @@ internal sealed class Campaign
     {
         _state = state;
         _request = request;
-        Tally = new Tally(state.Configuration);
+        Tally = new VoteTally(state.Configuration);
     }
 
     /// <summary>The votes.</summary>
-    public Tally Tally { get; }
+    public VoteTally Tally { get; }
 
     /// <summary>Asks every voter that has not answered.</summary>
     public void Ask()

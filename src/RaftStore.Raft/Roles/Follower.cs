@@ -27,7 +27,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override NodeId LeaderId => _leader;
 
-    public override bool IsInContactWithLeader => _leaderContactMs >= 0 && State.NowMs - _leaderContactMs < State.Options.LowerElectionTimeoutMs;
+    public override bool IsInContactWithLeader => _leaderContactMs >= 0 && State.NowMs - _leaderContactMs < State.Options.MinElectionTimeoutMs;
 
     public override int ReadsWaiting => _reads.Count;
 
@@ -206,7 +206,7 @@ internal sealed class Follower(CoreState state) : Role(state)
             return batch.LastIndex < log.Base.Index || batch.Last == log.Base;
         }
 
-        int place = log.PlaceOf(batch.FirstIndex);
+        int place = log.PositionOf(batch.FirstIndex);
         if (place < log.Count)
         {
             EntryBatch held = log[place];
@@ -256,12 +256,12 @@ internal sealed class Follower(CoreState state) : Role(state)
 
         if (heartbeat.EchoedStampMs >= 0 && heartbeat.EchoedStampMs <= State.NowMs && heartbeat.QuorumAgeMs >= 0)
         {
-            State.Freshness.Offer(heartbeat.EchoedStampMs - heartbeat.QuorumAgeMs, heartbeat.CommitAtEcho, State.Log.AppliedIndex);
+            State.Staleness.Offer(heartbeat.EchoedStampMs - heartbeat.QuorumAgeMs, heartbeat.CommitAtEcho, State.Log.AppliedIndex);
         }
 
         State.Output.Send(new HeartbeatResponse(State.Id, heartbeat.From, State.Term, heartbeat.ReadRound, State.NowMs, State.Log.AppliedIndex)
         {
-            Room = State.Room,
+            Capacity = State.Capacity,
             MayLead = State.MayLead,
         });
     }

@@ -11,7 +11,7 @@ namespace RaftStore.Raft.Roles;
 internal sealed class Leader : Role
 {
     private readonly Replicator _replicator;
-    private readonly Confirmations _confirmations;
+    private readonly ReadIndexRounds _rounds;
     private readonly MembershipChanges _membership;
     private readonly LeadershipTransfer _transfer;
     private readonly Func<Progress, long> _contactMs;
@@ -24,7 +24,7 @@ internal sealed class Leader : Role
         : base(state)
     {
         _replicator = new Replicator(state);
-        _confirmations = new Confirmations(state, _replicator);
+        _rounds = new ReadIndexRounds(state, _replicator);
         _membership = new MembershipChanges(state, _replicator);
         _transfer = new LeadershipTransfer(state, _replicator);
         _tookOfficeMs = state.NowMs;
@@ -59,7 +59,7 @@ internal sealed class Leader : Role
     /// <summary>A leader in contact with a quorum must not be disturbed either (thesis §4.2.3).</summary>
     public override bool IsInContactWithLeader => HasQuorumContact();
 
-    public override int ReadsWaiting => _confirmations.ReadsWaiting;
+    public override int ReadsWaiting => _rounds.ReadsWaiting;
 
     /// <summary>Every node it sends entries to, ordered by id.</summary>
     public ReadOnlySpan<Progress> Followers => _replicator.Followers;
@@ -68,7 +68,7 @@ internal sealed class Leader : Role
     public NodeId TransferTarget => _transfer.Target;
 
     /// <summary>Whether enough voters had room in their logs at the last tick for a proposal to commit.</summary>
-    public bool HasRoomOnMajority { get; private set; } = true;
+    public bool HasCapacityOnMajority { get; private set; } = true;
 
     /// <summary>True once the no-op of its term is applied.</summary>
     public bool IsEstablished => State.Log.AppliedIndex >= _noOpIndex;
@@ -89,11 +89,11 @@ internal sealed class Leader : Role
     {
         if (FreshAsOfMs() is >= 0 and long asOfMs)
         {
-            State.Freshness.Prove(asOfMs);
+            State.Staleness.Prove(asOfMs);
         }
 
         State.Output.Gathered.SnapshotsWanted.Clear();
-        _confirmations.FailAll();
+        _rounds.FailAll();
     }
 
     public override Role Tick()
@@ -115,13 +115,13 @@ internal sealed class Leader : Role
 
         _membership.Tick();
         _replicator.ForgetGone();
-        HasRoomOnMajority = _replicator.HasRoomOnMajority();
+        HasCapacityOnMajority = _replicator.HasCapacityOnMajority();
         _transfer.SeekRoom();
 
         if (State.NowMs >= _nextHeartbeatMs)
         {
             _nextHeartbeatMs = State.NowMs + State.Options.HeartbeatIntervalMs;
-            _confirmations.Broadcast(HasCommittedInTerm);
+            _rounds.Broadcast(HasCommittedInTerm);
         }
 
         return this;
@@ -147,7 +147,7 @@ internal sealed class Leader : Role
                 AdvanceCommit();
                 break;
             case HeartbeatResponse response:
-                if (!_confirmations.Answered(follower, response))
+                if (!_rounds.Answered(follower, response))
                 {
                     State.DroppedMessages++;
                     break;
@@ -160,7 +160,7 @@ internal sealed class Leader : Role
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
                 break;
             case ReadIndexRequest request:
-                if (!_confirmations.TryAdd(request.From, request.Id))
+                if (!_rounds.TryAdd(request.From, request.Id))
                 {
                     RefuseRead(request);
                 }
@@ -184,12 +184,12 @@ internal sealed class Leader : Role
             Append(next);
         }
 
-        _confirmations.AnswerQuestions(HasCommittedInTerm);
-        _confirmations.HandOutConfirmed();
-        if (_confirmations.StartRoundIfWanted(HasCommittedInTerm))
+        _rounds.AnswerQuestions(HasCommittedInTerm);
+        _rounds.HandOutConfirmed();
+        if (_rounds.StartRoundIfWanted(HasCommittedInTerm))
         {
             // In a cluster of one, a round ends as soon as it begins.
-            _confirmations.HandOutConfirmed();
+            _rounds.HandOutConfirmed();
         }
 
         _replicator.SendEntries();
@@ -224,7 +224,7 @@ internal sealed class Leader : Role
 
     public override void ReadIndex(ReadId id)
     {
-        if (!_confirmations.TryAdd(State.Id, id))
+        if (!_rounds.TryAdd(State.Id, id))
         {
             base.ReadIndex(id);
         }
@@ -252,7 +252,7 @@ internal sealed class Leader : Role
     public override bool AwaitsAnswersOf(NodeId node) => _replicator.Find(node) is not null;
 
     /// <summary>Called when entries that were requested from the log on disk have arrived.</summary>
-    public void Take(Backlog backlog) => _replicator.Take(backlog);
+    public void LogFetched(LogFetchResponse fetched) => _replicator.LogFetched(fetched);
 
     public override void PeerUnreachable(NodeId peer)
     {
@@ -292,7 +292,7 @@ internal sealed class Leader : Role
             {
                 members.Add(new MemberProgress(member.Id, State.Durability.DurableIndex, ProgressState.Replicate, 0, State.Log.AppliedIndex, false)
                 {
-                    Room = State.Room,
+                    Capacity = State.Capacity,
                 });
                 continue;
             }
@@ -301,7 +301,7 @@ internal sealed class Leader : Role
             long contactMs = follower.LastContactMs < 0 ? -1 : State.NowMs - follower.LastContactMs;
             members.Add(new MemberProgress(member.Id, follower.MatchIndex, follower.State, contactMs, follower.AppliedIndex, _membership.IsCaughtUp(follower))
             {
-                Room = follower.Room,
+                Capacity = follower.Capacity,
             });
         }
 
@@ -320,9 +320,9 @@ internal sealed class Leader : Role
     }
 
     // A busy leader may apply later than its followers. Then its state lacks entries that can already be read elsewhere.
-    private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _confirmations.QuorumContactMs() : -1;
+    private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
-    private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.LowerElectionTimeoutMs;
+    private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.MinElectionTimeoutMs;
 
     private void Append(Configuration configuration)
     {
@@ -347,8 +347,8 @@ internal sealed class Leader : Role
             return this;
         }
 
-        _confirmations.Broadcast(HasCommittedInTerm);
+        _rounds.Broadcast(HasCommittedInTerm);
         _transfer.AskBest();
-        return StepDown(StepDownReason.Voteless);
+        return StepDown(StepDownReason.NotVoter);
     }
 }

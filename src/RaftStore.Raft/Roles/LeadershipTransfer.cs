@@ -24,7 +24,7 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
     {
         if (target == state.Id)
         {
-            return TransferStatus.AlreadyLeads;
+            return TransferStatus.AlreadyLeader;
         }
 
         if (!Target.IsNone)
@@ -45,7 +45,7 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 
         Target = successor.Id;
         state.StepDownReason = StepDownReason.Transfer;
-        _deadlineMs = state.NowMs + state.Options.LowerElectionTimeoutMs;
+        _deadlineMs = state.NowMs + state.Options.MinElectionTimeoutMs;
         _isAsked = false;
         return TransferStatus.Started;
     }
@@ -76,16 +76,16 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
     /// freeing room.</summary>
     public void SeekRoom()
     {
-        if (state.Room.IsEnough || _nextSearchMs == long.MaxValue)
+        if (state.Capacity.IsEnough || _nextSearchMs == long.MaxValue)
         {
             // Members that hold the same data run short at the same time. Two heartbeats later each has reported whether it has room.
-            _nextSearchMs = state.Room.IsEnough ? long.MaxValue : state.NowMs + (2L * state.Options.HeartbeatIntervalMs);
+            _nextSearchMs = state.Capacity.IsEnough ? long.MaxValue : state.NowMs + (2L * state.Options.HeartbeatIntervalMs);
         }
-        else if (state.NowMs >= _nextSearchMs && Best() is { Room.IsEnough: true, MayLead: true } successor)
+        else if (state.NowMs >= _nextSearchMs && Best() is { Capacity.IsEnough: true, MayLead: true } successor)
         {
-            _nextSearchMs = state.NowMs + ((long)SearchPauseTimeouts * state.Options.UpperElectionTimeoutMs);
+            _nextSearchMs = state.NowMs + ((long)SearchPauseTimeouts * state.Options.MaxElectionTimeoutMs);
             Begin(successor.Id);
-            state.StepDownReason = StepDownReason.NoRoom;
+            state.StepDownReason = StepDownReason.NoCapacity;
         }
     }
 
@@ -115,9 +115,9 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         return best;
     }
 
-    private static int Fitness(Progress follower) => !follower.MayLead ? 0 : follower.Room.IsEnough ? 2 : 1;
+    private static int Fitness(Progress follower) => !follower.MayLead ? 0 : follower.Capacity.IsEnough ? 2 : 1;
 
     // True if a transfer to this follower would be quick: the entries it lacks are on their way, and it answered within the last lower election timeout.
     private bool IsQuick(Progress follower) => follower.State == ProgressState.Replicate && follower.LastContactMs >= 0
-        && state.NowMs - follower.LastContactMs < state.Options.LowerElectionTimeoutMs;
+        && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs;
 }

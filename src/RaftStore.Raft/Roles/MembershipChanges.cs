@@ -55,7 +55,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
 
         foreach (Member learner in InForce.Learners)
         {
-            if (learner.PromotesItself && Promote(learner) is (MembershipStatus.Appended, { } next))
+            if (learner.AutoPromote && Promote(learner) is (MembershipStatus.Appended, { } next))
             {
                 return next;
             }
@@ -99,7 +99,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
         var learner = new Member(InForce.NextId, add.Name, add.PeerAddress, add.ClientAddress)
         {
             Instance = add.Instance,
-            PromotesItself = add.PromotesItself,
+            AutoPromote = add.AutoPromote,
             Replaces = add.Replaces,
         };
         return (MembershipStatus.Appended, InForce.WithLearner(learner), learner.Id);
@@ -183,7 +183,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
             ClientAddress = update.ClientAddress ?? member.ClientAddress,
             Instance = update.Instance ?? member.Instance,
         };
-        return updated == member ? (MembershipStatus.AlreadySo, null, update.Id) : (MembershipStatus.Appended, InForce.With(updated), update.Id);
+        return updated == member ? (MembershipStatus.Unchanged, null, update.Id) : (MembershipStatus.Appended, InForce.With(updated), update.Id);
     }
 
     private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
@@ -193,5 +193,5 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
     private bool CanCommit(NodeId[] voters) => voters.Count(Answers) >= Majority.Of(voters.Length);
 
     private bool Answers(NodeId voter) => voter == state.Id
-        || (replicator.Find(voter) is { LastContactMs: >= 0 } follower && state.NowMs - follower.LastContactMs < state.Options.LowerElectionTimeoutMs);
+        || (replicator.Find(voter) is { LastContactMs: >= 0 } follower && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs);
 }

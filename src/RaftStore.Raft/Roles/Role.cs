@@ -95,7 +95,7 @@ internal abstract class Role(CoreState state)
             return new Candidate(State);
         }
 
-        return !State.Room.IsEnough && State.Election.TryYield() ? this : new PreCandidate(State);
+        return !State.Capacity.IsEnough && State.Election.TryYield() ? this : new PreCandidate(State);
     }
 
     /// <summary>Answers a read that reached a node which does not lead.</summary>

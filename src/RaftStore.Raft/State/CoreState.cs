@@ -28,7 +28,7 @@ internal sealed class CoreState
         Output = new ReadyBuilder(Durability, Log.Last.Index);
         CommitIndex = initial.Base.Index;
         CommitTo(initial.CommitIndex);
-        Freshness = new Freshness(initial.NowMs);
+        Staleness = new StalenessTracker(initial.NowMs);
         LeaderSeenMs = initial.NowMs;
         Invariant.Check(initial.Applied.Index <= CommitIndex, $"entry {initial.Applied} is applied, but only {CommitIndex} is committed");
         if (initial.Applied.Index > Log.AppliedIndex)
@@ -74,7 +74,7 @@ internal sealed class CoreState
     /// <summary>The work to do next, outside the core.</summary>
     public ReadyBuilder Output { get; }
 
-    public Freshness Freshness { get; }
+    public StalenessTracker Staleness { get; }
 
     public ElectionTimer Election { get; }
 
@@ -88,7 +88,7 @@ internal sealed class CoreState
     public long LeaderSeenMs { get; set; }
 
     /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
-    public bool IsLongWithoutLeader => NowMs - LeaderSeenMs > 2L * Options.UpperElectionTimeoutMs;
+    public bool IsLongWithoutLeader => NowMs - LeaderSeenMs > 2L * Options.MaxElectionTimeoutMs;
 
     /// <summary>False while this node may neither campaign nor lead.</summary>
     public bool MayLead { get; set; } = true;
@@ -97,17 +97,17 @@ internal sealed class CoreState
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>What this node has room for.</summary>
-    public Room Room { get; set; } = Room.Enough;
+    public Capacity Capacity { get; set; } = Capacity.Enough;
 
     /// <summary>While true, nothing is handed out to be applied.</summary>
-    public bool KeepsCommitted { get; set; }
+    public bool IsApplyPaused { get; set; }
 
     /// <summary>How many messages were dropped because they made no sense.</summary>
     public long DroppedMessages { get; set; }
 
     /// <summary>True if this node's own disk has been silent for so long that the node cannot lead or usefully be elected: it could not even make its
     /// vote durable.</summary>
-    public bool IsDiskStuck => Durability.SilentSinceMs is >= 0 and long since && NowMs - since > Options.UpperElectionTimeoutMs;
+    public bool IsDiskStuck => Durability.SilentSinceMs is >= 0 and long since && NowMs - since > Options.MaxElectionTimeoutMs;
 
     /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
     public long Truncations { get; private set; }
@@ -174,7 +174,7 @@ internal sealed class CoreState
     /// <summary>The batch after that entry, if it may be applied. Otherwise null.</summary>
     /// <remarks>Committed is enough: a majority has the entry on disk, so it can never be truncated, even if this node's own disk loses it in a crash.
     /// What this node tells others that it has still depends on its own disk.</remarks>
-    public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !KeepsCommitted ? Log[Log.PlaceOf(afterIndex + 1)] : null;
+    public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !IsApplyPaused ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
     /// <summary>Records that the disk has finished that request and all before it.</summary>
     public void Persisted(PersistToken token)
@@ -192,7 +192,7 @@ internal sealed class CoreState
         Log.ApplyTo(index);
         Log.Evict(Durability.DurableIndex, replicatedIndex);
         _configurations.AppliedTo(index);
-        Freshness.Applied(index);
+        Staleness.Applied(index);
     }
 
     /// <summary>Replaces the applied state with a durable snapshot of the entries up to <paramref name="last"/>, which are all committed.</summary>

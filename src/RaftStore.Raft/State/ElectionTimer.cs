@@ -37,5 +37,5 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     /// <summary>Ends the timeout at once: a cluster of one has nobody to wait for.</summary>
     public void MakeDue() => _deadlineMs = state.NowMs;
 
-    private void Wait() => _deadlineMs = state.NowMs + _prng.NextBetween(options.LowerElectionTimeoutMs, options.UpperElectionTimeoutMs);
+    private void Wait() => _deadlineMs = state.NowMs + _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs);
 }

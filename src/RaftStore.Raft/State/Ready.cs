@@ -58,8 +58,8 @@ public sealed class Ready
     public List<FailedRead> FailedReads { get; } = [];
 
     /// <summary>Entries that followers lack and that are no longer in memory. Read them from the log on disk, off the pump's thread, and pass them to
-    /// <see cref="Core.RaftNode.Take"/>.</summary>
-    public List<LogFetchRequest> BacklogWanted { get; } = [];
+    /// <see cref="Core.RaftNode.LogFetched"/>.</summary>
+    public List<LogFetchRequest> LogFetchRequests { get; } = [];
 
     /// <summary>Followers that need an entry which the log on disk no longer has either. Send them a snapshot.</summary>
     public List<NodeId> SnapshotsWanted { get; } = [];
@@ -69,7 +69,7 @@ public sealed class Ready
 
     /// <summary>True if there is nothing to do.</summary>
     public bool IsEmpty => Persist is null && Messages.Count == 0 && MessagesAfterPersist.Count == 0 && ConfirmedReads.Count == 0
-        && FailedReads.Count == 0 && BacklogWanted.Count == 0 && SnapshotsWanted.Count == 0 && SnapshotChunks.Count == 0;
+        && FailedReads.Count == 0 && LogFetchRequests.Count == 0 && SnapshotsWanted.Count == 0 && SnapshotChunks.Count == 0;
 
     internal void Clear()
     {
@@ -78,7 +78,7 @@ public sealed class Ready
         MessagesAfterPersist.Clear();
         ConfirmedReads.Clear();
         FailedReads.Clear();
-        BacklogWanted.Clear();
+        LogFetchRequests.Clear();
         SnapshotsWanted.Clear();
         SnapshotChunks.Clear();
     }

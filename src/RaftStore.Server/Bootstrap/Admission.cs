@@ -267,7 +267,7 @@ internal sealed class Admission : IDisposable
                 $"it belongs to a founder of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster");
         }
 
-        ulong instance = _directory.DrawInstance(DrawRandom);
+        ulong instance = _directory.GetOrCreateInstance(DrawRandom);
         JoinClient join = new(_settings, instance, () => _joinUrls, _network.Sockets.Credentials, _log);
         _course.Joining(instance);
         Volatile.Write(ref _join, join);

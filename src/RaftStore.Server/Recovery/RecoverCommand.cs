@@ -118,7 +118,7 @@ internal static class RecoverCommand
         state.Replace(files, directory, plan);
         output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"""
             Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {plan.Revision}.
-            The old data is in {directory.AsidePath(plan.Cluster)}: delete it when you no longer need it.
+            The old data is in {directory.ArchivePath(plan.Cluster)}: delete it when you no longer need it.
             Start it:  {plan.StartCommand(path)}
             """));
     }

@@ -36,7 +36,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     public AccountPermissions Telling(AccountPermissions rights, long revision)
     {
         NoteRevision(revision);
-        return rights.Telling(Note);
+        return rights.WithObserver(Note);
     }
 
     /// <summary>Notes which users, roles or tokens a request is about.</summary>

@@ -39,5 +39,5 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
 
     /// <summary>Their permissions now, for a stream that they opened earlier.</summary>
     public AccountPermissions RightsBy(AuthView rules) =>
-        HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.Nobody : rules.RightsOf(Account);
+        HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
 }

@@ -116,7 +116,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
     {
         // Somebody who has lost the right to the lock must leave its queue, too.
         ChangeOutcome left = await store.WriteAsync(
-            call with { Caller = Caller.Cluster }, new LeaveLockCommand(claim.Lease, claim.Ticket, GivesBack: end.IsCancellationRequested));
+            call with { Caller = Caller.Cluster }, new LeaveLockCommand(claim.Lease, claim.Ticket, Releases: end.IsCancellationRequested));
         if (left.Problem is not null)
         {
             return (null, new Problem(ProblemType.Timeout,

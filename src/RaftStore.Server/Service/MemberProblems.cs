@@ -13,7 +13,7 @@ internal static class MemberProblems
         string who = members.Find(outcome.Member) is { } member ? $"{member.Name} (id {member.Id})" : $"the member with the id {outcome.Member}";
         return outcome.Result switch
         {
-            AdminResult.Done or AdminResult.AlreadySo or AdminResult.Repairing => null,
+            AdminResult.Done or AdminResult.Unchanged or AdminResult.Repairing => null,
             AdminResult.TimedOut => new Problem(ProblemType.NotProposed,
                 "No leader was found in time, or an earlier change did not finish in time. Try again."),
             AdminResult.NoLeader => new Problem(ProblemType.NoLeader,

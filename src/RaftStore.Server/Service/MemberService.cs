@@ -11,9 +11,9 @@ namespace RaftStore.Server.Service;
 /// <param name="Name">Its name.</param>
 /// <param name="Peer">Its peer address: host:port.</param>
 /// <param name="Client">Its client URL; null or empty if unknown.</param>
-/// <param name="PromotesItself">True to give it a vote as soon as it keeps up.</param>
+/// <param name="AutoPromote">True to give it a vote as soon as it keeps up.</param>
 /// <param name="Instance">The data directory that asks to join; 0 if an operator asks.</param>
-internal sealed record NewMember(string Name, string Peer, string? Client, bool PromotesItself, ulong Instance);
+internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance);
 
 /// <summary>The result of a change of members.</summary>
 /// <param name="Outcome">The leader's answer.</param>
@@ -65,7 +65,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
         Member? present = members.Members.LastOrDefault(member => string.Equals(member.Name, added.Name, StringComparison.Ordinal));
         MembershipChange change = Repeats(added, present, members, replaces)
             ? new UpdateMember(present!.Id, added.Peer, added.Client, added.Instance == 0 ? null : added.Instance)
-            : new AddLearner(added.Name, added.Peer, added.Client ?? "", added.PromotesItself, replaces, added.Instance);
+            : new AddLearner(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, replaces, added.Instance);
         return ChangeAsync(call, change,
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }

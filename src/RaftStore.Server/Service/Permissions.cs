@@ -53,9 +53,9 @@ internal sealed class Permissions(NodeHost host)
             return null;
         }
 
-        AccountPermissions rights = rules.RightsOf(call.Caller.Account);
+        AccountPermissions rights = rules.PermissionsOf(call.Caller.Account);
         Right missing = call.Right.HasFlag(Right.OrSelf) ? Right.None : call.Right & (Right)AdminPermissions.All & ~(Right)rights.Admin;
-        return !rights.IsKnown ? (call.Caller.IsKnown ? LoginEnded() : Refuse(isKnown: false))
+        return !rights.IsAuthenticated ? (call.Caller.IsKnown ? LoginEnded() : Refuse(isKnown: false))
             : missing != Right.None ? new Problem(ProblemType.Forbidden,
                 $"This needs the right '{missing.ToString().ToLowerInvariant()}', which you do not have.")
             : null;

@@ -28,7 +28,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     private const int UpgradePollMs = 10;
 
-    private readonly WatchHub _watches = new(host, maxStalenessMs: 2L * settings.UpperElectionTimeoutMs);
+    private readonly WatchHub _watches = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
 
     private LeaseRenewals? _renewals;
 
@@ -69,7 +69,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     /// <summary>False if the caller has lost the permission to read a range, such as in the middle of a long response.</summary>
     public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
-        || (Permissions.Check(call, rules) is null && rules.RightsOf(call.Caller.Account).MayRead(range));
+        || (Permissions.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
 
     /// <summary>Says where the node's memory is.</summary>
     /// <param name="bodyBytes">Bodies of HTTP requests that are arriving.</param>
@@ -133,7 +133,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     /// <summary>Whether somebody may hold a lock, by the newest rules that this node knows.</summary>
     public bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
-        || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.RightsOf(caller.Account));
+        || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.PermissionsOf(caller.Account));
 
     /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log. The caller
     /// must dispose of the outcome.</summary>
@@ -199,11 +199,11 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         }
 
         AuthView rules = view.Table<AuthView>();
-        AccountPermissions rights = call.Caller.HasOldPassword(rules) ? AccountPermissions.Nobody : call.Caller.RightsBy(rules);
-        if (!view.MayRead(query.Keys) || !rights.IsKnown)
+        AccountPermissions rights = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.RightsBy(rules);
+        if (!view.MayRead(query.Keys) || !rights.IsAuthenticated)
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);
-            throw new AccessDeniedException(rights.IsKnown);
+            throw new AccessDeniedException(rights.IsAuthenticated);
         }
 
         call.Audit?.Write("ok");
@@ -287,7 +287,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {
         AccountPermissions rights = caller.RightsBy(view.Table<AuthView>());
-        return !rights.IsKnown ? Permissions.LoginEnded()
+        return !rights.IsAuthenticated ? Permissions.LoginEnded()
             : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
             : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
     }
@@ -350,7 +350,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
         if (call.Audit is { } audit)
         {
             // What a command must ask for are the keys that it is about.
-            KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.Everything, revision: 0));
+            KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.All, revision: 0));
         }
 
         if (!call.Caller.IsKnown)
@@ -373,9 +373,9 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     }
 
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
-        permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.RightsOf(caller.Account));
+        permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.PermissionsOf(caller.Account));
 
-    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.LowerElectionTimeoutMs : 0));
+    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
 
     private ValueTask<RefusalReason> BecomeRecentAsync(in ServiceCall call, in ReadConstraints terms, ResumeOn resumeOn)
     {
@@ -416,7 +416,7 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null))
         {
-            AccountPermissions rights = rules.RightsOf(call.Caller.Account);
+            AccountPermissions rights = rules.PermissionsOf(call.Caller.Account);
             problem = Permissions.Check(call, rules) ?? problem;
             view = view.For(call.Audit?.Telling(rights, view.Revision) ?? rights);
             reader?.Restrict(view);

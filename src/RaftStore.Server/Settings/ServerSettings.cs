@@ -57,17 +57,17 @@ public sealed record ServerSettings
     public int HeartbeatMs { get; init; } = 100;
 
     /// <summary><c>--election-timeout-lower</c>, in milliseconds.</summary>
-    public int LowerElectionTimeoutMs { get; init; } = 1000;
+    public int MinElectionTimeoutMs { get; init; } = 1000;
 
     /// <summary><c>--election-timeout-upper</c>, in milliseconds.</summary>
-    public int UpperElectionTimeoutMs { get; init; } = 2000;
+    public int MaxElectionTimeoutMs { get; init; } = 2000;
 
     /// <summary><c>--request-timeout</c>, in milliseconds.</summary>
     public int RequestTimeoutMs { get; init; } = 5000;
 
     /// <summary><c>--value-limit</c>, in bytes, at most 16 MiB: this node refuses longer values before proposing them. The cluster's own limit is a
     /// replicated setting.</summary>
-    public int MaxValueBytes { get; init; } = Kv.KvCommand.MaxValueBytes;
+    public int MaxValueBytes { get; init; } = Kv.HardLimits.MaxValueBytes;
 
     /// <summary><c>--snapshot-log-size</c>: a snapshot is taken once the log is longer than this many bytes.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;

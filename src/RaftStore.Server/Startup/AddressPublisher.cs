@@ -99,7 +99,7 @@ internal sealed class AddressPublisher : IDisposable
                 AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
 
                 // The change was made, or may have been: the next check of the configuration will show it.
-                bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.AlreadySo or AdminResult.Unknown or AdminResult.TimedOut
+                bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
                     or AdminResult.NoLeader;
                 if (!mayBeDone && told != outcome.Result)
                 {

@@ -84,7 +84,7 @@ public sealed class NodeHost : IAsyncDisposable
             ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), security) : null;
 
         // Leave time for several keep-alives, however short the election timeout is.
-        PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.UpperElectionTimeoutMs };
+        PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
         _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
             new PeerSockets(new PeerMeter(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Server.Peers"));
         if (settings.InjectsFaults)
@@ -196,7 +196,7 @@ public sealed class NodeHost : IAsyncDisposable
             return;
         }
 
-        AdminOutcome outcome = await replica.TransferLeadershipAsync(NodeId.None, Clock.NowMs + _settings.LowerElectionTimeoutMs).ConfigureAwait(false);
+        AdminOutcome outcome = await replica.TransferLeadershipAsync(NodeId.None, Clock.NowMs + _settings.MinElectionTimeoutMs).ConfigureAwait(false);
         StartupLog.HandedOver(_log, outcome.Result, outcome.Member);
     }
 

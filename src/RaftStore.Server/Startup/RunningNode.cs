@@ -72,7 +72,7 @@ internal sealed class RunningNode : IDisposable
     {
         Stopwatch watch = Stopwatch.StartNew();
         (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget) = surroundings;
-        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxKeptBytes = settings.KeptLogBytes }, clock.NowMs,
+        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
             NowMicroseconds, progress.Take, budget.LogCacheBytes);
         try
         {
@@ -147,8 +147,8 @@ internal sealed class RunningNode : IDisposable
                 Id = identity.Node,
                 Seed = BitConverter.ToUInt64(seed),
                 HeartbeatIntervalMs = settings.HeartbeatMs,
-                LowerElectionTimeoutMs = settings.LowerElectionTimeoutMs,
-                UpperElectionTimeoutMs = settings.UpperElectionTimeoutMs,
+                MinElectionTimeoutMs = settings.MinElectionTimeoutMs,
+                MaxElectionTimeoutMs = settings.MaxElectionTimeoutMs,
                 CatchUpBytes = budget.LogCacheBytes,
                 MaxUnappliedBytes = budget.UnappliedBytes,
             },

@@ -130,10 +130,10 @@ internal sealed class StatusLogger : IDisposable
         StepDownReason.NewerTerm => "another node leads or campaigns in a newer term",
         StepDownReason.NoQuorum => "it heard from too few voters for an election timeout",
         StepDownReason.DiskStuck => "its disk did not respond for an election timeout",
-        StepDownReason.NoRoom => "it is short of disk space or memory, and handed over to a member with room",
+        StepDownReason.NoCapacity => "it is short of disk space or memory, and handed over to a member with room",
         StepDownReason.Transfer => "it was asked to hand over",
-        StepDownReason.Voteless => "it no longer has a vote",
-        StepDownReason.StateWrong => "its state is wrong",
+        StepDownReason.NotVoter => "it no longer has a vote",
+        StepDownReason.StateCorrupt => "its state is wrong",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
 

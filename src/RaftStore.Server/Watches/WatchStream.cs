@@ -264,7 +264,7 @@ internal sealed class WatchStream : IDisposable
         AccountPermissions rights = _caller.RightsBy(rules);
         if (!rights.MayRead(Query.Keys))
         {
-            throw new AccessDeniedException(rights.IsKnown);
+            throw new AccessDeniedException(rights.IsAuthenticated);
         }
 
         _rules = rules;

@@ -89,7 +89,7 @@ internal sealed class Atlas
                 yield return configuration.OutgoingIds;
             }
 
-            Member[] coming = [.. configuration.Learners.Where(learner => learner.PromotesItself)];
+            Member[] coming = [.. configuration.Learners.Where(learner => learner.AutoPromote)];
             for (int chosen = 1; chosen < 1 << coming.Length; chosen++)
             {
                 SortedSet<NodeId> voters = [.. configuration.VoterIds];

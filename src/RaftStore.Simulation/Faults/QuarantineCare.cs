@@ -55,7 +55,7 @@ internal sealed class QuarantineCare
             _world.Trace.Tell($"{_patient.Id} is quarantined: {report}");
             _world.Invariants.Saw("node quarantined");
         }
-        else if (!_wasRestarted && _random.OneIn(3) && _patient.Disk.FileExists($"{SimulatedMachine.DataPath}/{QuarantineMark.Name}"))
+        else if (!_wasRestarted && _random.OneIn(3) && _patient.Disk.FileExists($"{SimulatedMachine.DataPath}/{QuarantineMarker.Name}"))
         {
             Restart();
         }

@@ -283,7 +283,7 @@ internal sealed class Seeker
     private void Join()
     {
         _founding.Rules.Joins(this);
-        _course!.Joining(_directory!.DrawInstance(_random.NextBits));
+        _course!.Joining(_directory!.GetOrCreateInstance(_random.NextBits));
         _directory.Dispose();
         _directory = null;
         Machine.Disk.CutPowerAfter(-1);

@@ -31,7 +31,7 @@ internal static class BoundRules
         foreach (Progress follower in replica.Core.Followers)
         {
             CheckWindow(machine.Id, follower, replica.Core.Options);
-            Check(machine.Id, $"bytes read from disk for {follower.Id}", follower.Backlog.Bytes, (2L * replica.Core.Options.BacklogBytes)
+            Check(machine.Id, $"bytes read from disk for {follower.Id}", follower.Fetched.Bytes, (2L * replica.Core.Options.LogFetchBytes)
                 + EntryBatch.MaxLengthBytes);
         }
     }
@@ -47,7 +47,7 @@ internal static class BoundRules
                 + $"known to be committed");
         Check(id, "bytes of applied entries at its start",
             recovered.Start.Initial.Batches.Take(recovered.Start.Initial.Batches.Count - found.Batches.Count).Sum(batch => (long)batch.LengthBytes),
-            RaftOptions.CatchUpBytesDefault);
+            RaftOptions.DefaultCatchUpBytes);
     }
 
     private static void CheckCore(NodeId id, RaftNode core)
@@ -73,10 +73,10 @@ internal static class BoundRules
     private static void CheckWindow(NodeId id, Progress follower, RaftOptions options)
     {
         InflightWindow window = follower.Inflight;
-        bool isWithin = window.OnTheWay <= options.MaxInflightMessages && window.Bytes >= 0 && (window.Bytes <= options.MaxInflightBytes || window.Count == 1);
+        bool isWithin = window.InTransit <= options.MaxInflightMessages && window.Bytes >= 0 && (window.Bytes <= options.MaxInflightBytes || window.Count == 1);
         ClusterInvariants.Check(
             isWithin && (window.Count == 0) == (window.Bytes == 0) && (window.Count == 0 || follower.State == ProgressState.Replicate),
-            $"{id} has {window.Count} messages of {window.Bytes} bytes in flight to {follower.Id}, {window.OnTheWay} of them perhaps on the way, in state "
+            $"{id} has {window.Count} messages of {window.Bytes} bytes in flight to {follower.Id}, {window.InTransit} of them perhaps on the way, in state "
                 + $"{follower.State}; the limits are {options.MaxInflightMessages} and {options.MaxInflightBytes}");
     }
 

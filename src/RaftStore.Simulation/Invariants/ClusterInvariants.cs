@@ -134,7 +134,7 @@ internal sealed class ClusterInvariants
     {
         RaftNode core = machine.Replica!.Core;
         Observed before = _last.GetValueOrDefault(machine.Id);
-        Kv.KvView? view = machine.Replica.View;
+        Kv.Reads.KvView? view = machine.Replica.View;
         Check(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
 
         // While a snapshot is loaded there is nothing to see; afterwards the checks continue from the earlier values.
@@ -313,7 +313,7 @@ internal sealed class ClusterInvariants
     }
 
     // I4 and I10: all nodes apply the same entry at the same index, in order and once, so states at equal indexes are equal.
-    private void CheckHash(NodeId id, long index, Kv.KvView view)
+    private void CheckHash(NodeId id, long index, Kv.Reads.KvView view)
     {
         if (_world.Forger.IsIn(view))
         {

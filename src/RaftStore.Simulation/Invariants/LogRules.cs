@@ -52,7 +52,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
                 continue;
             }
 
-            bool isThere = firstIndex <= log.Last.Index && log[log.PlaceOf(firstIndex)].Crc == committed.Batch.Crc;
+            bool isThere = firstIndex <= log.Last.Index && log[log.PositionOf(firstIndex)].Crc == committed.Batch.Crc;
             ClusterInvariants.Check(isThere,
                 $"{machine.Id} leads term {core.Term} without {committed.Batch}, which was committed in term {committed.Term}; its log ends in {log.Last}");
         }
@@ -66,7 +66,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
             return log.Count;
         }
 
-        return looked.Index > log.Base.Index && log.HoldsBoundary(looked) ? log.PlaceOf(looked.Index) + 1 : 0;
+        return looked.Index > log.Base.Index && log.HoldsBoundary(looked) ? log.PositionOf(looked.Index) + 1 : 0;
     }
 
     // I2: same index and term mean the same batch and the same entry before it; by induction, the same prefix.

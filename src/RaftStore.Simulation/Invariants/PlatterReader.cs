@@ -40,7 +40,7 @@ internal sealed class PlatterReader
         IReadOnlyList<string> snapshots = platter.ListFiles(SnapshotPath);
         if (!hadLooked || !snapshots.SequenceEqual(_snapshots) || !snapshots.All(name => IsUnchanged(platter, $"{SnapshotPath}/{name}", long.MaxValue)))
         {
-            _latest = SnapshotStore.OpenUnchanged(platter, SnapshotPath, _cluster).Latest;
+            _latest = SnapshotStore.OpenReadOnly(platter, SnapshotPath, _cluster).Latest;
             _snapshots = snapshots;
         }
 

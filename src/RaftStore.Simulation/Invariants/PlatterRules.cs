@@ -98,7 +98,7 @@ internal sealed class PlatterRules
     /// <summary>A machine has taken a snapshot: checks the members in it.</summary>
     public void CheckSnapshot(SimulatedMachine machine)
     {
-        if (SnapshotStore.OpenUnchanged(machine.Disk, machine.SnapshotPath, _world.Cluster).Latest is { } latest)
+        if (SnapshotStore.OpenReadOnly(machine.Disk, machine.SnapshotPath, _world.Cluster).Latest is { } latest)
         {
             _configurations.CheckSnapshot(machine.Id, latest.Metadata);
         }

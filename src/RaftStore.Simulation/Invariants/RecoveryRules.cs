@@ -120,7 +120,7 @@ internal sealed class RecoveryRules(World world)
         string aside;
         using (DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath))
         {
-            aside = directory.AsidePath(plan.Cluster);
+            aside = directory.ArchivePath(plan.Cluster);
         }
 
         using DataDirectory kept = DataDirectory.Open(disk, aside);

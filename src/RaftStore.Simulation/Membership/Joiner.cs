@@ -47,7 +47,7 @@ internal sealed class Joiner
             return;
         }
 
-        ulong instance = _machine.DrawInstance(_random.NextBits);
+        ulong instance = _machine.GetOrCreateInstance(_random.NextBits);
         Configuration members = asked.Replica!.Status.AppliedConfiguration;
         Member? present = members.Members.LastOrDefault(member => member.Name == _machine.Name);
         if (present?.Instance == instance && !members.IsJoint)

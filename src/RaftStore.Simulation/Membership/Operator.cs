@@ -62,7 +62,7 @@ internal sealed class Operator
     {
         string name = $"nobody-{_random.NextBits():x}";
         return members.Members.Length < MaxMembers && members.Learners.Length < 2
-            && Change(asked, new AddLearner(name, $"{name}:1", string.Empty, PromotesItself: true, NodeId.None, Instance: 0));
+            && Change(asked, new AddLearner(name, $"{name}:1", string.Empty, AutoPromote: true, NodeId.None, Instance: 0));
     }
 
     private bool TryPromote(SimulatedMachine asked, Configuration members)

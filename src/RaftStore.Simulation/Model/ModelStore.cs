@@ -11,7 +11,7 @@ internal readonly record struct ModelAnswer(KvStatus Status, long Revision, long
 
 /// <summary>A lease of the model.</summary>
 /// <param name="SettledUpTo">If it serves as a session: its keys up to this sequence number are refused.</param>
-internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsOfOneKey, long SettledUpTo = 0);
+internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingleKey, long SettledUpTo = 0);
 
 /// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real one. It knows the commands that the
 /// workload sends, and no limits: a run reaches none.</summary>
@@ -78,7 +78,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         }
 
         KvItem was = Keys.Find(put.Key).GetValueOrDefault();
-        long lease = put.Lease.IsNew ? Grant(put.Lease.Number, isOfOneKey: true) : put.Lease.Kind == PutLeaseKind.Kept ? was.Lease : put.Lease.Number;
+        long lease = put.Lease.IsNew ? Grant(put.Lease.Number, isSingleKey: true) : put.Lease.Kind == PutLeaseKind.Kept ? was.Lease : put.Lease.Number;
         if (lease != was.Lease)
         {
             DropOwnLease(was);
@@ -100,7 +100,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
 
     private void DropOwnLease(KvItem item)
     {
-        if (Leases.GetValueOrDefault(item.Lease) is { IsOfOneKey: true })
+        if (Leases.GetValueOrDefault(item.Lease) is { IsSingleKey: true })
         {
             Leases.Remove(item.Lease);
         }
@@ -135,9 +135,9 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         _ => throw new SimulationFailureException($"the model does not know the comparison {compare.Target} {compare.Operator}"),
     };
 
-    private long Grant(long ttlMs, bool isOfOneKey = false)
+    private long Grant(long ttlMs, bool isSingleKey = false)
     {
-        Leases.Add(_nextLease, new ModelLease(_nextLease, ttlMs, Keys.NowMs + ttlMs, isOfOneKey));
+        Leases.Add(_nextLease, new ModelLease(_nextLease, ttlMs, Keys.NowMs + ttlMs, isSingleKey));
         return _nextLease++;
     }
 

@@ -123,7 +123,7 @@ internal sealed class Coordination(World world)
     private SimulatedRequest DrawTransaction(byte[] key)
     {
         KvOperations ifAbsent = new();
-        ifAbsent.Put(new PutCommand(key, "1"u8, lease: PutLease.Lasting(_random.Between(1000, 3000))));
+        ifAbsent.Put(new PutCommand(key, "1"u8, lease: PutLease.WithTtl(_random.Between(1000, 3000))));
         KvOperations ifPresent = new();
         ifPresent.Read(new RangeQuery(KeyRange.From(default)) { Order = ItemOrder.ModRevision, IsDescending = true, Limit = 3 });
         ifPresent.Delete(new DeleteCommand(key));

@@ -34,7 +34,7 @@ internal static class Convergence
 
         foreach (Member learner in members.Learners)
         {
-            if (learner.PromotesItself && world.Machine(learner.Id) is { MayRun: true })
+            if (learner.AutoPromote && world.Machine(learner.Id) is { MayRun: true })
             {
                 return $"learner {learner.Id} is not promoted";
             }

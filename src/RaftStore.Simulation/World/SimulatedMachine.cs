@@ -127,11 +127,11 @@ internal sealed class SimulatedMachine : IPeerTransport
         IsWiped = true;
     }
 
-    /// <summary>The number with which this machine's disk claims an id; see <see cref="DataDirectory.DrawInstance"/>.</summary>
-    public ulong DrawInstance(Func<ulong> draw)
+    /// <summary>The number with which this machine's disk claims an id; see <see cref="DataDirectory.GetOrCreateInstance"/>.</summary>
+    public ulong GetOrCreateInstance(Func<ulong> draw)
     {
         using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
-        return directory.DrawInstance(draw);
+        return directory.GetOrCreateInstance(draw);
     }
 
     /// <summary>Starts the process, unless this machine must stay down.</summary>
@@ -270,7 +270,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         _directory = DataDirectory.Open(Disk, DataPath);
         NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
-        WalOptions wal = new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxKeptBytes = _world.Profile.KeptLogBytes };
+        WalOptions wal = new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
         RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => Exertion.NowUs);
         _wal = recovered.Log;
         _world.Invariants.Recovered(Id, recovered);
@@ -278,7 +278,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         NodeOptions options = new()
         {
             Cluster = identity.Cluster,
-            Raft = new RaftOptions { Id = Id, Seed = _random.NextBits(), CatchUpBytes = _world.Profile.CatchUpBytes, BacklogBytes = 4 << 10 },
+            Raft = new RaftOptions { Id = Id, Seed = _random.NextBits(), CatchUpBytes = _world.Profile.CatchUpBytes, LogFetchBytes = 4 << 10 },
             SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = 32 << 10,

@@ -62,7 +62,7 @@ public sealed class SnapshotFileReader : IDisposable
     /// <summary>Opens a snapshot file that is kept outside any data directory.</summary>
     /// <exception cref="DataDirectoryException">Its header or trailer is damaged.</exception>
     /// <exception cref="StorageIoException">It cannot be read.</exception>
-    public static SnapshotFileReader OpenKept(IFileSystem files, string path) => new(files.Open(path, FileOpenMode.Read), path, cluster: null);
+    public static SnapshotFileReader OpenBackup(IFileSystem files, string path) => new(files.Open(path, FileOpenMode.Read), path, cluster: null);
 
     /// <summary>The next bytes of the content, verified; empty at the end, once the whole file's checksum is verified too. Valid until the next call of
     /// any method.</summary>

@@ -37,7 +37,7 @@ public sealed class SnapshotStore
             DurableFiles.MakeDirectory(files, directory);
         }
 
-        SnapshotStore store = OpenUnchanged(files, directory, cluster);
+        SnapshotStore store = OpenReadOnly(files, directory, cluster);
         DurableFiles.DeleteTemporaries(files, directory, kept: SnapshotReceiver.Name);
 
         // If a process was killed after the rename, the name may exist only in memory, while the log is already purged up to it.
@@ -47,7 +47,7 @@ public sealed class SnapshotStore
 
     /// <summary>Opens an existing directory for reading only: nothing in it is removed or synced.</summary>
     /// <exception cref="DataDirectoryException">A file with a snapshot's name is not a snapshot of this cluster.</exception>
-    public static SnapshotStore OpenUnchanged(IFileSystem files, string directory, ClusterId cluster)
+    public static SnapshotStore OpenReadOnly(IFileSystem files, string directory, ClusterId cluster)
     {
         SnapshotStore store = new(files, directory, cluster);
         foreach (string name in files.DirectoryExists(directory) ? files.ListFiles(directory).Where(SnapshotFormat.IsSnapshotName) : [])
@@ -97,7 +97,7 @@ public sealed class SnapshotStore
 
     /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then it stays, because the
     /// log before its last entry is gone.</summary>
-    public void Distrust(SnapshotFile snapshot)
+    public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);
         if (_sending.FindIndex(open => open.Snapshot.FileName == snapshot.FileName) is >= 0 and int place)

@@ -8,7 +8,7 @@ namespace RaftStore.Storage.Wal;
 /// <summary>Consecutive batches of the log.</summary>
 /// <param name="Before">The entry before the first of them.</param>
 /// <param name="Batches">At least one.</param>
-public sealed record LogPiece(EntryId Before, IReadOnlyList<EntryBatch> Batches);
+public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches);
 
 /// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. One thread at a time.</summary>
 /// <remarks>It takes no lock. A segment that is purged during a read is reused at once, so the bytes read there do not continue the log. The
@@ -54,7 +54,7 @@ public sealed class LogReader
     /// <returns>Null if the following entries are no longer kept.</returns>
     /// <exception cref="DataDirectoryException">The following entries are damaged on this disk.</exception>
     /// <exception cref="StorageIoException">The disk failed.</exception>
-    public LogPiece? Read(EntryId notAfter, long upTo, int maxBytes)
+    public LogSlice? Read(EntryId notAfter, long upTo, int maxBytes)
     {
         while (true)
         {
@@ -88,7 +88,7 @@ public sealed class LogReader
         private long _bytes;
         private Place _place;
 
-        public LogPiece? Run()
+        public LogSlice? Run()
         {
             int segment;
             if (log._places.Remove(_last, out _place) && map.PlaceOf(_place.Position.Segment) is >= 0 and int known)
@@ -118,7 +118,7 @@ public sealed class LogReader
             }
 
             log._places[_last] = _place;
-            return new LogPiece(_before, _batches);
+            return new LogSlice(_before, _batches);
         }
 
         /// <returns>False if the log continues in the next segment.</returns>

@@ -8,10 +8,10 @@ namespace RaftStore.Storage.Wal;
 /// <summary>The log writer's report to the pump.</summary>
 /// <param name="Token">The newest durable request; all earlier ones are durable too.</param>
 /// <param name="ReservedBytes">Bytes that can be written without asking the file system for more space.</param>
-/// <param name="MakesSpace">True while a spare segment is being created: more space is coming, and nobody has to act.</param>
+/// <param name="IsPreallocating">True while a spare segment is being created: more space is coming, and nobody has to act.</param>
 /// <param name="LogBytes">Bytes of the log since the last purge.</param>
 /// <param name="SyncMicroseconds">How long the write and the sync took; 0 if nothing was written and only the space has changed.</param>
-public readonly record struct LogCompletion(PersistToken Token, long ReservedBytes, bool MakesSpace, long LogBytes, long SyncMicroseconds);
+public readonly record struct LogCompletion(PersistToken Token, long ReservedBytes, bool IsPreallocating, long LogBytes, long SyncMicroseconds);
 
 /// <summary>Group commit: takes everything in the queue, writes it, syncs once and reports once. Any thread may use it, but only one at a time may call
 /// <see cref="RunOnce"/>.</summary>
@@ -95,8 +95,8 @@ public sealed class LogWriter
     /// <summary><see cref="LogCompletion.ReservedBytes"/> of the last completion; before the first, the value when the log was opened.</summary>
     public long ReservedBytes => Volatile.Read(ref _reservedBytes);
 
-    /// <summary><see cref="LogCompletion.MakesSpace"/> of the last completion; before the first, the value when the log was opened.</summary>
-    public bool MakesSpace => Volatile.Read(ref _makesSpace);
+    /// <summary><see cref="LogCompletion.IsPreallocating"/> of the last completion; before the first, the value when the log was opened.</summary>
+    public bool IsPreallocating => Volatile.Read(ref _makesSpace);
 
     /// <summary><see cref="LogCompletion.LogBytes"/> of the last completion; before the first, the value when the log was opened.</summary>
     public long LogBytes => Volatile.Read(ref _logBytes);
@@ -105,7 +105,7 @@ public sealed class LogWriter
     public long FreeBytes => _log.FreeBytes;
 
     /// <summary>While true, the log gives back the disk space that it can do without, because a snapshot needs it.</summary>
-    public bool YieldsSpace
+    public bool ReleasesSpace
     {
         set
         {
@@ -118,7 +118,7 @@ public sealed class LogWriter
     }
 
     /// <summary>How much of the disk the log leaves free when it grows, because the next snapshot needs it.</summary>
-    public long KeptFreeBytes
+    public long MinFreeBytes
     {
         set => Volatile.Write(ref _keptFreeBytes, value);
     }
@@ -228,7 +228,7 @@ public sealed class LogWriter
 
         if (mustYield)
         {
-            _log.YieldSpace();
+            _log.ReleaseSpace();
         }
 
         // Spares are created between two writes, never between a sync and its report.
@@ -250,7 +250,7 @@ public sealed class LogWriter
         }
 
         bool changed = Publish();
-        return wrote || changed ? new LogCompletion(_lastToken, ReservedBytes, MakesSpace, LogBytes, wrote ? _microseconds() - start : 0) : null;
+        return wrote || changed ? new LogCompletion(_lastToken, ReservedBytes, IsPreallocating, LogBytes, wrote ? _microseconds() - start : 0) : null;
     }
 
     private static long BytesOf(PersistRequest request)
@@ -307,7 +307,7 @@ public sealed class LogWriter
         if (!_log.PrepareSpare(Volatile.Read(ref _keptFreeBytes)))
         {
             // Entries kept for followers go first; the followers then get a snapshot.
-            _log.YieldSpace();
+            _log.ReleaseSpace();
             _isDiskFull = _log.WantsSpare;
             _spareNotBefore = now + (_isDiskFull ? SpareRetryMicroseconds : 0);
         }

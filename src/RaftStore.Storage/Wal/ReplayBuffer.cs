@@ -18,7 +18,7 @@ internal sealed class ReplayBuffer(EntryId snapshot, ReplaySink intake, long pie
     private long _waitingBytes;
 
     /// <summary>Starts the next segment.</summary>
-    internal void BeginSegment(int number, int count) => intake.SegmentBegun(number, count);
+    internal void BeginSegment(int number, int count) => intake.SegmentStarted(number, count);
 
     /// <summary>Called when a record was replayed.</summary>
     internal void Add(ScannedLog log, long recordBytes)

@@ -12,9 +12,9 @@ public sealed class WalOptions
 
     /// <summary>Maximum bytes of the log kept for followers that are behind, even though a snapshot covers them. It is also at most a quarter of the
     /// disk that would otherwise be free. A follower that needs more gets the snapshot. A full disk takes all of it back.</summary>
-    public long MaxKeptBytes { get; init; } = 1L << 30;
+    public long MaxRetainedBytes { get; init; } = 1L << 30;
 
     /// <summary>How much of that is kept if this many bytes of the disk are free or used by the log: a quarter. The rest is for the next snapshot, and
     /// for entries until it exists.</summary>
-    internal long KeptBytes(long roomBytes) => Math.Min(MaxKeptBytes, roomBytes / 4);
+    internal long KeptBytes(long roomBytes) => Math.Min(MaxRetainedBytes, roomBytes / 4);
 }

@@ -182,7 +182,7 @@ public sealed class WriteAheadLog : IDisposable
     internal void Write(Checkpoint checkpoint) => _checkpoint!.Write(checkpoint);
 
     /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. Segments with no other entries are recycled, except for
-    /// those that followers need after <paramref name="neededAfter"/>, within <see cref="WalOptions.MaxKeptBytes"/>. Everything appended must have been
+    /// those that followers need after <paramref name="neededAfter"/>, within <see cref="WalOptions.MaxRetainedBytes"/>. Everything appended must have been
     /// synced.</summary>
     public void Purge(long index, long neededAfter = long.MaxValue)
     {
@@ -246,7 +246,7 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Frees the space that the log can do without, because something else needs it: spare segments, and entries kept for followers.</summary>
-    public void YieldSpace()
+    public void ReleaseSpace()
     {
         Purge(CoveredIndex);
         _pool.Yield();

@@ -13,7 +13,7 @@ internal sealed class Session : IDisposable
     /// <summary>Names the lock under which this program runs; see <c>kvctl lock</c>. Then its writes need that lock.</summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
-    private const int MaxKeyBytes = Kv.KvCommand.MaxKeyBytes;
+    private const int MaxKeyBytes = Kv.HardLimits.MaxKeyBytes;
 
     private RaftStoreClient? _client;
 

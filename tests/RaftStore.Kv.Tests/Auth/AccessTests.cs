@@ -87,7 +87,7 @@ public sealed class AccessTests
             Assert.Equal((0, 0, null, 0), (result.Version, result.Deleted, result.Previous, result.Parts.Count));
         }
 
-        Assert.Equal(expected == KvStatus.Done, KvCommand.IsAllowed(command.Span, _store.Current.Table<AuthView>().RightsOf(account)));
+        Assert.Equal(expected == KvStatus.Done, KvCommand.IsAllowed(command.Span, _store.Current.Table<AuthView>().PermissionsOf(account)));
     }
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class AccessTests
         Assert.Equal(KvStatus.Forbidden, As(Both, new KvTransaction([Compare(KeyRange.From("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
         Assert.Equal(KvStatus.Done, As(Both, new KvTransaction([Compare(KeyRange.Prefix("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
         Assert.Throws<AccessDeniedException>(() =>
-            _store.Current.For(_store.Current.Table<AuthView>().RightsOf(Both)).Read(new KvTransaction([], Reading("b/1"), new KvOperations())));
+            _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(Both)).Read(new KvTransaction([], Reading("b/1"), new KvOperations())));
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class AccessTests
         long lease = As(Root, new AcquireLockCommand("b/job", "", 60_000, 1, Waits: false).Encode()).Lease!.Value.Id;
 
         Assert.Equal(KvStatus.Forbidden, As(Both, new RevokeLeaseCommand(lease).Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, new LeaveLockCommand(lease, 1, GivesBack: true).Encode()).Status);
+        Assert.Equal(KvStatus.Forbidden, As(Both, new LeaveLockCommand(lease, 1, Releases: true).Encode()).Status);
         Assert.Equal(KvStatus.Forbidden, As(Both, FencedCommand.Encode("b/job", 1, PutCommand.Encode("a/1"u8, []))).Status);
     }
 
@@ -155,7 +155,7 @@ public sealed class AccessTests
     [Fact]
     public void View_ForSomebody_ShowsOnlyWhatTheyMayRead()
     {
-        KvView view = _store.Current.For(_store.Current.Table<AuthView>().RightsOf(Reader));
+        KvView view = _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(Reader));
 
         Assert.True(view.TryGet("a/1"u8, view.Revision, out _));
         Assert.Single(view.List(KeyRange.Prefix("a/"u8.ToArray()), view.Revision).Items);
@@ -199,8 +199,8 @@ public sealed class AccessTests
         Assert.False(loaded.Current.Table<LoginsView>().TryFind(7, out _));
         Assert.True(loaded.Current.Table<LoginsView>().TryFind(8, out Login login));
         Assert.Equal("both", loaded.Current.Table<AuthView>().Find(login.Account)!.Name);
-        Assert.True(loaded.Current.Table<AuthView>().RightsOf(Both).MayWrite("a/1"u8));
-        Assert.False(loaded.Current.Table<AuthView>().RightsOf(Both).MayWrite("b/1"u8));
+        Assert.True(loaded.Current.Table<AuthView>().PermissionsOf(Both).MayWrite("a/1"u8));
+        Assert.False(loaded.Current.Table<AuthView>().PermissionsOf(Both).MayWrite("b/1"u8));
     }
 
     private static KvOperations Reading(string key)

@@ -14,7 +14,7 @@ public sealed class KvCommandTests
         new RevokeLeaseCommand(1).Encode().ToArray(),
         new ExpireLeasesCommand(1).Encode().ToArray(),
         new AcquireLockCommand("job", "me", 1000, Ticket: 5, Waits: true).Encode().ToArray(),
-        new LeaveLockCommand(1, 2, GivesBack: true).Encode().ToArray(),
+        new LeaveLockCommand(1, 2, Releases: true).Encode().ToArray(),
         new ReleaseLockCommand("job", 7).Encode().ToArray(),
         new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
     ];
@@ -31,7 +31,7 @@ public sealed class KvCommandTests
         CompactCommand.Encode(0),
         SettingsCommand.Encode([Change("historyAge", 60_000), Change("quotaBytes", 1L << 30)]),
         PutCommand.Encode("key"u8, "value"u8, lease: PutLease.Of(0x0102030405060708)),
-        PutCommand.Encode("k"u8, [], wantsPrevious: true, lease: PutLease.Lasting(1000)),
+        PutCommand.Encode("k"u8, [], wantsPrevious: true, lease: PutLease.WithTtl(1000)),
         .. Leases,
         (new AuthChange(3, IsEnabled: true)
         {
@@ -118,10 +118,10 @@ public sealed class KvCommandTests
         Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([Change("historyAge", 1), Change("historyAge", 2)]));
         foreach (KvSetting setting in KvSetting.All)
         {
-            Assert.Null(KvCommand.Check(SettingsCommand.Encode([new KvSettingChange(setting, setting.Least)])));
-            Assert.Null(KvCommand.Check(SettingsCommand.Encode([new KvSettingChange(setting, setting.Most)])));
-            Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([new KvSettingChange(setting, setting.Least - 1)]));
-            Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([new KvSettingChange(setting, setting.Most + 1)]));
+            Assert.Null(KvCommand.Check(SettingsCommand.Encode([new KvSettingChange(setting, setting.Min)])));
+            Assert.Null(KvCommand.Check(SettingsCommand.Encode([new KvSettingChange(setting, setting.Max)])));
+            Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([new KvSettingChange(setting, setting.Min - 1)]));
+            Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([new KvSettingChange(setting, setting.Max + 1)]));
         }
     }
 

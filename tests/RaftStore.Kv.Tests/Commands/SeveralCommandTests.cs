@@ -41,7 +41,7 @@ public sealed class SeveralCommandTests
         entry.Begin(index, 0);
         entry.Result = new CommandKind<SeveralCommand>().Apply([SeveralCommand.Kind, .. operations.SelectMany(WithLength)], entry);
         int calls = 1;
-        for (int maxVersions = versionsAtOnce; !entry.GoOn(ref maxVersions); maxVersions = versionsAtOnce)
+        for (int maxVersions = versionsAtOnce; !entry.Continue(ref maxVersions); maxVersions = versionsAtOnce)
         {
             calls++;
         }
@@ -66,11 +66,11 @@ public sealed class SeveralCommandTests
             return null;
         }
 
-        bool ICommand<SeveralCommand>.IsAllowed(AccountPermissions rights, KvState? state) => true;
+        bool ICommand<SeveralCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
         KvResult ICommand<SeveralCommand>.Apply(AppliedEntry entry)
         {
-            entry.GoOnWith(ApplyEach(entry, _operations.ToArray()));
+            entry.ContinueWith(ApplyEach(entry, _operations.ToArray()));
             return default;
         }
 

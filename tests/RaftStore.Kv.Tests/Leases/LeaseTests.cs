@@ -19,7 +19,7 @@ public sealed class LeaseTests
         long first = Grant(id: 0, ttlMs: 1000).Lease!.Value.Id;
         Grant(id: (_index + 2) * 1024, ttlMs: 1000);
 
-        Assert.Equal((1024L, new LeaseTerms((3 * 1024) + 1, 2000)), (first, Grant(id: 0, ttlMs: 2000).Lease));
+        Assert.Equal((1024L, new LeaseGrant((3 * 1024) + 1, 2000)), (first, Grant(id: 0, ttlMs: 2000).Lease));
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class LeaseTests
         Expire(term: 1, timeMs: 1899);
 
         Assert.Equal([KvStatus.Done, KvStatus.LeaseNotFound], renewed.Parts.Select(part => part.Status));
-        Assert.Equal(new LeaseTerms(7, 1000), renewed.Parts[0].Lease);
+        Assert.Equal(new LeaseGrant(7, 1000), renewed.Parts[0].Lease);
         Assert.NotNull(View().Find(7));
         Expire(term: 1, timeMs: 1900);
         Assert.Null(View().Find(7));
@@ -110,8 +110,8 @@ public sealed class LeaseTests
     [Fact]
     public void Put_WithTtl_GetsALeaseThatGoesWithTheKey()
     {
-        Put("a", PutLease.Lasting(1000));
-        Put("b", PutLease.Lasting(1000));
+        Put("a", PutLease.WithTtl(1000));
+        Put("b", PutLease.WithTtl(1000));
         long leaseOfB = Item("b").Lease;
         Assert.Equal(2, View().All.Count());
 
@@ -148,7 +148,7 @@ public sealed class LeaseTests
     public void Transaction_OneLeaseMissing_AppliesNothing()
     {
         KvOperations puts = new();
-        puts.Put(new PutCommand("x"u8, "1"u8, lease: PutLease.Lasting(1000)));
+        puts.Put(new PutCommand("x"u8, "1"u8, lease: PutLease.WithTtl(1000)));
         puts.Put(new PutCommand("y"u8, "1"u8, lease: PutLease.Of(7)));
 
         Assert.Equal(KvStatus.LeaseNotFound, Apply(new KvTransaction([], puts, new KvOperations()).Encode().Span).Status);
@@ -187,7 +187,7 @@ public sealed class LeaseTests
         }
 
         Expire(term: 2, timeMs: 9000);
-        Apply(PutCommand.Encode("k"u8, "1"u8, lease: PutLease.Lasting(1000)), timeMs: 9001);
+        Apply(PutCommand.Encode("k"u8, "1"u8, lease: PutLease.WithTtl(1000)), timeMs: 9001);
         KvStore follower = SnapshotBytes.Load(SnapshotBytes.Write(Current()));
 
         Expire(term: 2, timeMs: 10_001);
@@ -212,26 +212,26 @@ public sealed class LeaseTests
     {
         Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("clientLeasesMax")!, 3)]));
         Grant(7, 1000);
-        Put("a", PutLease.Lasting(1000));
-        Assert.Equal(KvStatus.Done, Put("a", PutLease.Lasting(2000)).Status);
+        Put("a", PutLease.WithTtl(1000));
+        Assert.Equal(KvStatus.Done, Put("a", PutLease.WithTtl(2000)).Status);
 
         KvOperations two = new();
-        two.Put(new PutCommand("x"u8, "1"u8, lease: PutLease.Lasting(1000)));
-        two.Put(new PutCommand("y"u8, "1"u8, lease: PutLease.Lasting(1000)));
+        two.Put(new PutCommand("x"u8, "1"u8, lease: PutLease.WithTtl(1000)));
+        two.Put(new PutCommand("y"u8, "1"u8, lease: PutLease.WithTtl(1000)));
         Assert.Equal(KvStatus.TooManyLeases, Apply(new KvTransaction([], two, new KvOperations()).Encode().Span).Status);
 
         AcquireLockCommand claim = new("lock", "me", TtlMs: 1000, Ticket: 1, Waits: false);
         Assert.Equal(KvStatus.Done, Apply(claim.Encode().Span).Status);
         Assert.Equal(KvStatus.TooManyLeases, Apply((claim with { Name = "other" }).Encode().Span).Status);
         Assert.Equal(KvStatus.TooManyLeases, Grant(0, 1000).Status);
-        Assert.Equal(KvStatus.TooManyLeases, Put("b", PutLease.Lasting(1000)).Status);
-        Assert.Equal(KvStatus.Done, Put("a", PutLease.Lasting(1000)).Status);
+        Assert.Equal(KvStatus.TooManyLeases, Put("b", PutLease.WithTtl(1000)).Status);
+        Assert.Equal(KvStatus.Done, Put("a", PutLease.WithTtl(1000)).Status);
         Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
 
         // Somebody else's key with a ttl is one more lease for whoever puts it.
-        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: PutLease.Lasting(1000))).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: PutLease.WithTtl(1000))).Span).Status);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
-        Assert.Equal(KvStatus.TooManyLeases, Put("a", PutLease.Lasting(1000)).Status);
+        Assert.Equal(KvStatus.TooManyLeases, Put("a", PutLease.WithTtl(1000)).Status);
 
         Apply(new RevokeLeaseCommand(7).Encode().Span);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);

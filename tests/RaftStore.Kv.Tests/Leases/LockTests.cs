@@ -85,10 +85,10 @@ public sealed class LockTests
         long first = _ticket;
         Acquire("b", ttlMs: 9000);
 
-        Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, first, GivesBack: true).Encode().Span);
+        Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, first, Releases: true).Encode().Span);
         Assert.Equal(2, Claims().Count());
         Assert.Equal(9000, _store.Current.Table<LeasesView>().Find(waiting.Lease.Value.Id)!.TtlMs);
-        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, GivesBack: false).Encode().Span);
+        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, Releases: false).Encode().Span);
         Assert.Single(Claims());
     }
 
@@ -99,7 +99,7 @@ public sealed class LockTests
         KvResult held = Acquire("a");
         Acquire("a");
 
-        Apply(new LeaveLockCommand(held.Lease!.Value.Id, _ticket, GivesBack: true).Encode().Span);
+        Apply(new LeaveLockCommand(held.Lease!.Value.Id, _ticket, Releases: true).Encode().Span);
         Assert.Equal(held.Version, Assert.Single(Claims()).Token);
 
         // Both waited, and have asked once more when they got it.
@@ -109,8 +109,8 @@ public sealed class LockTests
         Acquire("b");
         long first = _ticket;
         Acquire("b");
-        Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, _ticket, GivesBack: true).Encode().Span);
-        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, first, GivesBack: true).Encode().Span);
+        Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, _ticket, Releases: true).Encode().Span);
+        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, first, Releases: true).Encode().Span);
         Assert.Single(Claims());
     }
 
@@ -119,11 +119,11 @@ public sealed class LockTests
     {
         KvResult held = Acquire("a");
         KvResult waiting = Acquire("b");
-        Apply(new LeaveLockCommand(held.Lease!.Value.Id, _ticket - 1, GivesBack: true).Encode().Span);
+        Apply(new LeaveLockCommand(held.Lease!.Value.Id, _ticket - 1, Releases: true).Encode().Span);
         Acquire("b");
         Assert.Equal(waiting.Lease!.Value.Id, Assert.Single(Claims()).Lease);
 
-        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, GivesBack: true).Encode().Span);
+        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, Releases: true).Encode().Span);
         Assert.Empty(Claims());
     }
 
@@ -134,8 +134,8 @@ public sealed class LockTests
         KvResult waiting = Acquire("b");
         Release(holder);
 
-        Assert.Equal(3, Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, _ticket, GivesBack: false).Encode().Span).Version);
-        Assert.Equal(0, Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, GivesBack: true).Encode().Span).Version);
+        Assert.Equal(3, Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, _ticket, Releases: false).Encode().Span).Version);
+        Assert.Equal(0, Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, Releases: true).Encode().Span).Version);
         Assert.Empty(Claims());
     }
 

@@ -36,7 +36,7 @@ public sealed class MixedCommandsTests
 
             _twin.Begin(index, timeMs, command);
             KvResult other;
-            while (!_twin.GoOn(_random.Next(1, 4), out other))
+            while (!_twin.Continue(_random.Next(1, 4), out other))
             {
             }
 
@@ -117,7 +117,7 @@ public sealed class MixedCommandsTests
     private PutLease AnyLease() => _random.Next(4) switch
     {
         0 => PutLease.None,
-        1 => PutLease.Lasting(_random.Next(1000, 5000)),
+        1 => PutLease.WithTtl(_random.Next(1000, 5000)),
         2 => PutLease.Kept,
         _ => PutLease.Of(Lease()),
     };

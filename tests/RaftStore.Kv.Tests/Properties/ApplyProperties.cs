@@ -73,7 +73,7 @@ public sealed class ApplyProperties
                     KvResult result = step.ApplyTo(store);
                     if (CommandList.Find(step.Command) is { IsRequest: true })
                     {
-                        AssertPermitted(before.Table<AuthView>().RightsOf(SenderOf(step.Command)), before, store.Current, result);
+                        AssertPermitted(before.Table<AuthView>().PermissionsOf(SenderOf(step.Command)), before, store.Current, result);
                     }
                 }
             },
@@ -110,37 +110,37 @@ public sealed class ApplyProperties
     }
 
     /// <summary>Judges by the two states alone, so it needs to know no command.</summary>
-    private static void AssertPermitted(AccountPermissions rights, KvView before, KvView after, KvResult result)
+    private static void AssertPermitted(AccountPermissions permissions, KvView before, KvView after, KvResult result)
     {
         IEnumerable<KvItem> written = after.ItemsAt(after.Revision).Where(item => item.ModRevision > before.Revision);
         IEnumerable<KvItem> deleted = before.ItemsAt(before.Revision).Where(item => !after.TryGet(item.Key.Span, after.Revision, out _));
-        Assert.All(written.Concat(deleted), item => Assert.True(rights.MayWrite(item.Key.Span), $"{Bytes.Text(item.Key)} was changed"));
+        Assert.All(written.Concat(deleted), item => Assert.True(permissions.MayWrite(item.Key.Span), $"{Bytes.Text(item.Key)} was changed"));
 
         // A lease decides when its keys and its lock end.
         foreach (KvLease lease in before.Table<LeasesView>().All)
         {
             KvLease? now = after.Table<LeasesView>().Find(lease.Id);
             bool isChanged = (now?.RenewedMs, now?.TtlMs) != (lease.RenewedMs, lease.TtlMs);
-            Assert.True(!isChanged || lease.Keys.All(key => rights.MayWrite(key)), $"lease {lease.Id} was changed");
+            Assert.True(!isChanged || lease.Keys.All(key => permissions.MayWrite(key)), $"lease {lease.Id} was changed");
             if (before.Table<LocksView>().NameOf(lease.Id) is { } name && (isChanged || after.Table<LocksView>().NameOf(lease.Id) is null))
             {
-                Assert.True(rights.MayWrite(Bytes.Of(name)), $"lock {name} was changed");
+                Assert.True(permissions.MayWrite(Bytes.Of(name)), $"lock {name} was changed");
             }
         }
 
-        AssertReadable(rights, result);
+        AssertReadable(permissions, result);
     }
 
-    private static void AssertReadable(AccountPermissions rights, KvResult result)
+    private static void AssertReadable(AccountPermissions permissions, KvResult result)
     {
         if (result.Previous is { } item)
         {
             // Those who may take a lock learn who holds it.
             bool isHolder = result.Status is KvStatus.LockHeld or KvStatus.FenceFailed;
-            Assert.True(isHolder ? rights.MayWrite(item.Key.Span) : rights.MayRead(item.Key.Span), $"{Bytes.Text(item.Key)} was revealed");
+            Assert.True(isHolder ? permissions.MayWrite(item.Key.Span) : permissions.MayRead(item.Key.Span), $"{Bytes.Text(item.Key)} was revealed");
         }
 
-        Assert.All(result.Parts, part => AssertReadable(rights, part));
+        Assert.All(result.Parts, part => AssertReadable(permissions, part));
     }
 
     private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out AuthorizedCommand acting) ? acting.Account : 0;

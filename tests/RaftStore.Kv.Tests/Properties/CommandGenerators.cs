@@ -122,7 +122,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         Positive.Select(CompactCommand.Encode),
         Gen.OneOf(1, 6, BumpRevisionCommand.MaxRevision).Select(revision => Encode(new BumpRevisionCommand(revision))),
         Gen.Select(Gen.OneOf([.. KvSetting.All]), Gen.Int[0, 2],
-            (setting, end) => SettingsCommand.Encode([new KvSettingChange(setting, end == 2 ? setting.Most : setting.Least + end)])),
+            (setting, end) => SettingsCommand.Encode([new KvSettingChange(setting, end == 2 ? setting.Max : setting.Min + end)])),
         Gen.Select(Gen.Long[0, 2], Gen.Bool, Record.Array[0, 4], Record.Array[0, 1],
             (revision, isEnabled, puts, removals) => Encode(new AuthChange(revision, isEnabled) { Puts = puts, Removals = removals })),
         Gen.Select(Gen.OneOf(UInt128.Zero, UInt128.MaxValue), Positive.Array[4],

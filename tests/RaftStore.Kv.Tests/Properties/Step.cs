@@ -33,7 +33,7 @@ internal sealed record Step(byte[] Command, long ElapsedMs = 0, NodeEvent After 
     {
         store.Begin(store.Current.AppliedIndex + 1, store.Current.ClusterTimeMs + ElapsedMs, Command);
         KvResult result;
-        while (!store.GoOn(sliceVersions, out result))
+        while (!store.Continue(sliceVersions, out result))
         {
         }
 

@@ -301,7 +301,7 @@ public sealed class KvSnapshotTests
         KvView view = RandomStore(seed, 400).Current;
         byte[] bytes = Write(view);
 
-        KvSnapshotFacts facts = CheckOnly(bytes);
+        KvSnapshotInfo facts = CheckOnly(bytes);
 
         Assert.Equal((view.Revision, view.CompactedRevision, view.AppliedIndex, view.ClusterTimeMs),
             (facts.Revision, facts.CompactedRevision, facts.AppliedIndex, facts.ClusterTimeMs));
@@ -317,7 +317,7 @@ public sealed class KvSnapshotTests
         Assert.Throws<FormatException>(() => CheckOnly(bytes[..^1]));
     }
 
-    private static KvSnapshotFacts CheckOnly(byte[] bytes)
+    private static KvSnapshotInfo CheckOnly(byte[] bytes)
     {
         KvSnapshotLoader loader = new(checksOnly: true);
         loader.Add(bytes);

@@ -168,7 +168,7 @@ public sealed class GoldenFrameTests
         Assert.All(Golden, golden =>
         {
             byte[] frame = Convert.FromHexString(golden.Hex);
-            Assert.Null(FrameSamples.Decoder.TryDecode(FrameSamples.From, FrameSamples.ChannelOf(frame), frame, out Raft.Message? message));
+            Assert.Null(FrameSamples.Decoder.TryDecode(FrameSamples.From, FrameSamples.ChannelOf(frame), frame, out Raft.Protocol.Message? message));
             Assert.NotNull(message);
         });
     }

@@ -52,7 +52,7 @@ internal static class Corruption
             file.Read(0, whole);
         }
 
-        SnapshotStore store = SnapshotStore.OpenUnchanged(disk, path[..path.LastIndexOf('/')], TestCluster.ClusterId);
+        SnapshotStore store = SnapshotStore.OpenReadOnly(disk, path[..path.LastIndexOf('/')], TestCluster.ClusterId);
         SnapshotFile snapshot = store.Latest!;
         ArrayBufferWriter<byte> content = new();
         using (SnapshotFileReader reader = store.OpenContent(snapshot))

@@ -36,7 +36,7 @@ internal sealed class GroupCluster(int processes)
         MemoryFileSystem disk = new();
         using DataDirectory directory = DataDirectory.Open(disk, "data");
         directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, id, $"n{id}", BootstrapPhase.Formed, _founders));
-        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, new WalOptions { SegmentBytes = 1 << 20, MaxKeptBytes = 0 },
+        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, new WalOptions { SegmentBytes = 1 << 20, MaxRetainedBytes = 0 },
             NowMs, () => NowMs * 1000);
         NodeOptions options = new()
         {

@@ -25,7 +25,7 @@ internal sealed class TestCluster
     public TestCluster(int count, Func<NodeOptions, NodeOptions>? adjust = null, int segmentBytes = 1 << 20, int usPerStep = 0, long keptBytes = 0)
     {
         Adjust = adjust ?? (options => options);
-        Wal = new WalOptions { SegmentBytes = segmentBytes, MaxKeptBytes = keptBytes };
+        Wal = new WalOptions { SegmentBytes = segmentBytes, MaxRetainedBytes = keptBytes };
         Founders = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", $"http://client{i}")));
         Nodes = [.. Founders.VoterIds.Select(id => new TestNode(this, id) { UsPerStep = usPerStep })];
         foreach (TestNode node in Nodes)

@@ -75,7 +75,7 @@ internal sealed class ThreadedCluster : IDisposable
             NodeOptions options = new()
             {
                 Cluster = TestCluster.ClusterId,
-                Raft = new RaftOptions { Id = Id, Seed = Id.Value, LowerElectionTimeoutMs = 600, UpperElectionTimeoutMs = 1200, HeartbeatIntervalMs = 60 },
+                Raft = new RaftOptions { Id = Id, Seed = Id.Value, MinElectionTimeoutMs = 600, MaxElectionTimeoutMs = 1200, HeartbeatIntervalMs = 60 },
                 LogReserveBytes = 64 << 10,
             };
             Replica = new Replica(options, recovered.Start, this);

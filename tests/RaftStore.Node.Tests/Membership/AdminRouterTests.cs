@@ -10,7 +10,7 @@ public sealed class AdminRouterTests
 {
     private const int TimeoutMs = 30_000;
 
-    private static readonly AddLearner Newcomer = new("n9", "127.0.0.1:9", "", PromotesItself: false, NodeId.None, Instance: 0);
+    private static readonly AddLearner Newcomer = new("n9", "127.0.0.1:9", "", AutoPromote: false, NodeId.None, Instance: 0);
 
     [Fact]
     public void Change_LeaderDiesBeforeReceivingIt_IsDoneByTheNext()
@@ -112,7 +112,7 @@ public sealed class AdminRouterTests
         cluster.Filter = null;
 
         AdminOutcome outcome = cluster.Await(call);
-        Assert.Contains(outcome.Result, new[] { AdminResult.Done, AdminResult.AlreadySo });
+        Assert.Contains(outcome.Result, new[] { AdminResult.Done, AdminResult.Unchanged });
         cluster.Run(500);
         Assert.Equal(done.Members.ToArray(), asked.Status.AppliedConfiguration.Members.ToArray());
     }

@@ -15,7 +15,7 @@ public sealed class SecondSnapshotTests
     {
         TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         cluster.Heal();
-        cluster.CreepUntil(() => SnapshotStore.OpenUnchanged(behind.Disk, "data/snapshots", TestCluster.ClusterId).Latest is not null);
+        cluster.CreepUntil(() => SnapshotStore.OpenReadOnly(behind.Disk, "data/snapshots", TestCluster.ClusterId).Latest is not null);
         Assert.Null(behind.Status.Loading);
 
         // The pump passed it on while the worker was checking the first. It has not heard about the first, and is now delayed.

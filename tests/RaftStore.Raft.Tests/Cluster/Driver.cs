@@ -57,7 +57,7 @@ internal sealed class Driver
 
     public List<NodeId> SnapshotsWanted { get; } = [];
 
-    public List<LogFetchRequest> BacklogWanted { get; } = [];
+    public List<LogFetchRequest> LogFetchRequests { get; } = [];
 
     /// <summary>The answers of the log on disk; without this, that log begins where memory does.</summary>
     public TestDisk? Disk { get; init; }
@@ -264,10 +264,10 @@ internal sealed class Driver
             Confirmed.AddRange(ready.ConfirmedReads);
             Failed.AddRange(ready.FailedReads.Select(failed => failed.Id));
             SnapshotsWanted.AddRange(ready.SnapshotsWanted);
-            BacklogWanted.AddRange(ready.BacklogWanted);
-            foreach (LogFetchRequest wanted in ready.BacklogWanted.ToList())
+            LogFetchRequests.AddRange(ready.LogFetchRequests);
+            foreach (LogFetchRequest wanted in ready.LogFetchRequests.ToList())
             {
-                Raft.Take(Disk?.Read(wanted) ?? new Backlog(wanted, null, [], wanted.UpTo));
+                Raft.LogFetched(Disk?.Read(wanted) ?? new LogFetchResponse(wanted, null, [], wanted.UpTo));
             }
 
             Chunks.AddRange(ready.SnapshotChunks);

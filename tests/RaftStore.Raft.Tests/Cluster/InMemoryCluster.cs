@@ -256,7 +256,7 @@ internal sealed class InMemoryCluster
 
             member.FailedReads.AddRange(ready.FailedReads.Select(failed => failed.Id));
             TakeSnapshotWhenDue(member);
-            ready.BacklogWanted.ForEach(request => Read(member, request, member.LivesLived));
+            ready.LogFetchRequests.ForEach(request => Read(member, request, member.LivesLived));
             ready.SnapshotsWanted.ForEach(follower => _transfers.Begin(member, follower));
             ready.SnapshotChunks.ForEach(chunk => _transfers.Receive(member, chunk));
             if (raft.AppliedConfiguration.WasRemoved(member.Id))
@@ -273,9 +273,9 @@ internal sealed class InMemoryCluster
     {
         if (member.IsUp && member.LivesLived == life)
         {
-            Backlog backlog = member.Disk.Read(request);
-            BacklogsRead += backlog.Before is null ? 0 : 1;
-            member.Raft!.Take(backlog);
+            LogFetchResponse fetched = member.Disk.Read(request);
+            BacklogsRead += fetched.Before is null ? 0 : 1;
+            member.Raft!.LogFetched(fetched);
             Pump(member);
         }
     });

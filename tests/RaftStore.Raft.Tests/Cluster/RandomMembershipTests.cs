@@ -61,8 +61,8 @@ public sealed class RandomMembershipTests
         {
             Id = new NodeId(1),
             Seed = 0,
-            LowerElectionTimeoutMs = 300,
-            UpperElectionTimeoutMs = 600,
+            MinElectionTimeoutMs = 300,
+            MaxElectionTimeoutMs = 600,
             HeartbeatIntervalMs = 50,
             CatchUpBytes = _prng.NextBetween(0, 1) * 2000,
         })

@@ -64,8 +64,8 @@ public sealed class RandomRunTests
     {
         Id = new NodeId(1),
         Seed = 0,
-        LowerElectionTimeoutMs = 300,
-        UpperElectionTimeoutMs = 600,
+        MinElectionTimeoutMs = 300,
+        MaxElectionTimeoutMs = 600,
         HeartbeatIntervalMs = 50,
         MaxUnappliedBytes = 2000,
         CatchUpBytes = _prng.NextBetween(0, 1) * 500,

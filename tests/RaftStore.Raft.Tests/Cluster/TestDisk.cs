@@ -84,7 +84,7 @@ internal sealed class TestDisk
         => entry == Base || _batches.Exists(batch => batch.FirstIndex <= entry.Index && entry.Index <= batch.LastIndex && batch.Term == entry.Term);
 
     /// <summary>Returns the entries that a follower needs, if the log still has them.</summary>
-    public Backlog Read(LogFetchRequest request)
+    public LogFetchResponse Read(LogFetchRequest request)
     {
         EntryId? before = Base.Index <= request.NotAfter.Index && Base.Term <= request.NotAfter.Term ? Base : null;
         List<EntryBatch> batches = [];
@@ -106,7 +106,7 @@ internal sealed class TestDisk
             batches.Add(batch);
         }
 
-        return new Backlog(request, before, batches, Base.Index);
+        return new LogFetchResponse(request, before, batches, Base.Index);
     }
 
     /// <summary>A start discards a log that does not have the snapshot's last entry.</summary>

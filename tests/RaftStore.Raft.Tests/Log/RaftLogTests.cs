@@ -36,7 +36,7 @@ public sealed class RaftLogTests
         log.Append(Several(5, 4, term: 7));
 
         Assert.Equal([0L, 2L, 2L, 2L, 2L, 7L, 7L, 7L, 7L, -1L], Enumerable.Range(0, 10).Select(index => log.TermAt(index)));
-        Assert.Equal([0, 0, 0, 1, 2, 2, 2, 2, 3], Enumerable.Range(1, 9).Select(index => log.PlaceOf(index)));
+        Assert.Equal([0, 0, 0, 1, 2, 2, 2, 2, 3], Enumerable.Range(1, 9).Select(index => log.PositionOf(index)));
     }
 
     [Fact]

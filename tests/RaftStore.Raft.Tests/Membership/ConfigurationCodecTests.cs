@@ -9,7 +9,7 @@ public sealed class ConfigurationCodecTests
     private static readonly Configuration Sample = new(
         [new Member(Driver.Node(1), "a", "h:1", "")],
         [],
-        [new Member(Driver.Node(3), "ü", "h:3", "u") { Instance = 0x1122334455667788, PromotesItself = true, Replaces = Driver.Node(1) }],
+        [new Member(Driver.Node(3), "ü", "h:3", "u") { Instance = 0x1122334455667788, AutoPromote = true, Replaces = Driver.Node(1) }],
         Driver.Node(7));
 
     [Fact]

@@ -133,7 +133,7 @@ public sealed class LeadershipTransferTests
         Driver leader = Steady();
 
         Assert.Equal(TransferStatus.NoSuchVoter, leader.Transfer(9));
-        Assert.Equal(TransferStatus.AlreadyLeads, leader.Transfer(1));
+        Assert.Equal(TransferStatus.AlreadyLeader, leader.Transfer(1));
         Assert.Equal(TransferStatus.NotLeader, new Driver().Transfer(2));
     }
 

@@ -10,7 +10,7 @@ namespace RaftStore.Raft.Tests.Paper;
 /// <summary>Thesis chapter 4 without its section 4.3, a test per statement.</summary>
 public sealed class MembershipTests
 {
-    internal static readonly AddLearner Newcomer = new("n4", "127.0.0.1:7504", "", PromotesItself: false, NodeId.None, Instance: 44);
+    internal static readonly AddLearner Newcomer = new("n4", "127.0.0.1:7504", "", AutoPromote: false, NodeId.None, Instance: 44);
 
     [Fact]
     public void Section4_1_Configuration_TakesEffectWhenAppended()
@@ -226,7 +226,7 @@ public sealed class MembershipTests
         leader.KeepUp(200, 2);
 
         // Member 3 is dead; its replacement has its name and address.
-        MembershipResult added = leader.Change(new AddLearner("n3", "127.0.0.1:7503", "", PromotesItself: true, Driver.Node(3), Instance: 7));
+        MembershipResult added = leader.Change(new AddLearner("n3", "127.0.0.1:7503", "", AutoPromote: true, Driver.Node(3), Instance: 7));
         Assert.Equal((MembershipStatus.Appended, Driver.Node(4)), (added.Status, added.Member));
         leader.KeepUp(1500, 2, 4);
 
@@ -293,7 +293,7 @@ public sealed class MembershipTests
         Driver leader = WithLearner();
 
         Assert.Equal(MembershipStatus.ClaimedByAnother, leader.Change(new UpdateMember(Driver.Node(4), null, null, Instance: 45)).Status);
-        Assert.Equal(MembershipStatus.AlreadySo, leader.Change(new UpdateMember(Driver.Node(4), null, null, Instance: 44)).Status);
+        Assert.Equal(MembershipStatus.Unchanged, leader.Change(new UpdateMember(Driver.Node(4), null, null, Instance: 44)).Status);
         Assert.Equal(MembershipStatus.Appended, leader.Change(new UpdateMember(Driver.Node(3), null, null, Instance: 33)).Status);
     }
 
@@ -327,7 +327,7 @@ public sealed class MembershipTests
     internal static Driver WithLearner(bool promotesItself = false)
     {
         Driver leader = new Driver().Elected();
-        leader.Change(Newcomer with { PromotesItself = promotesItself });
+        leader.Change(Newcomer with { AutoPromote = promotesItself });
         leader.Sync();
         leader.Acknowledge(2, leader.Raft.LastEntry.Index);
         leader.Forget();

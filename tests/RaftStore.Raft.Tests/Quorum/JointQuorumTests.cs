@@ -19,7 +19,7 @@ public sealed class JointQuorumTests
                 Configuration configuration = Of(voters, outgoing);
                 for (uint granted = 0; granted < 1 << Nodes; granted++)
                 {
-                    var tally = new Tally(configuration);
+                    var tally = new VoteTally(configuration);
                     foreach (NodeId id in Ids((1 << Nodes) - 1))
                     {
                         tally.Answered(id, Ids(granted).Contains(id));

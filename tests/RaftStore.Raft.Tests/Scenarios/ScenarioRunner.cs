@@ -79,7 +79,7 @@ internal sealed class ScenarioRunner
                 break;
             case "timeout":
                 ScenarioNode waiting = _nodes[Id(words[1])];
-                waiting.Tick(_options.UpperElectionTimeoutMs);
+                waiting.Tick(_options.MaxElectionTimeoutMs);
                 Take(waiting);
                 break;
             case "tick":
@@ -324,7 +324,7 @@ internal sealed class ScenarioRunner
             applied.ForEach(batch => Say($"{node.Id}: apply {Transcript.Of(batch)}"));
             ready.ConfirmedReads.ForEach(read => Say($"{node.Id}: read {read.Id.Value} may be served once {read.Index} is applied"));
             ready.FailedReads.ForEach(read => Say($"{node.Id}: read {read.Id.Value} failed"));
-            ready.BacklogWanted.ForEach(request => Read(node, request));
+            ready.LogFetchRequests.ForEach(request => Read(node, request));
             ready.SnapshotsWanted.ForEach(follower => Say($"{node.Id}: a snapshot is wanted for {follower}"));
             ready.SnapshotChunks.ForEach(
                 chunk => Say(
@@ -335,10 +335,10 @@ internal sealed class ScenarioRunner
 
     private void Read(ScenarioNode node, LogFetchRequest request)
     {
-        Backlog backlog = node.Disk.Read(request);
+        LogFetchResponse fetched = node.Disk.Read(request);
         Say($"{node.Id}: reads for {request.Follower} from its log on disk: "
-            + $"{(backlog.Before is null ? "gone" : string.Join(' ', backlog.Batches.Select(Transcript.Of)))}");
-        node.Raft!.Take(backlog);
+            + $"{(fetched.Before is null ? "gone" : string.Join(' ', fetched.Batches.Select(Transcript.Of)))}");
+        node.Raft!.LogFetched(fetched);
     }
 
     private void SendSnapshot(string link)

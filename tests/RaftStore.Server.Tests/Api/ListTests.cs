@@ -210,16 +210,16 @@ public sealed class ListTests(OneNode node)
     public async Task DeleteRange_MoreThan10000Keys_IsOneRevision()
     {
         string prefix = OneNode.Key();
-        foreach (int[] some in Enumerable.Range(0, Kv.KvCommand.MaxRangeKeys + 1).Chunk(256))
+        foreach (int[] some in Enumerable.Range(0, Kv.HardLimits.MaxRangeKeys + 1).Chunk(256))
         {
             await Task.WhenAll(some.Select(number => node.PutAsync($"{prefix}{number:D5}", "")));
         }
 
         JsonNode done = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
 
-        Assert.Equal(Kv.KvCommand.MaxRangeKeys + 1, (int)done["deleted"]!);
+        Assert.Equal(Kv.HardLimits.MaxRangeKeys + 1, (int)done["deleted"]!);
         long before = (long)done["revision"]! - 1;
-        Assert.Equal(Kv.KvCommand.MaxRangeKeys + 1, (int)(await ListAsync($"prefix={prefix}&count_only=true&revision={before}"))["count"]!);
+        Assert.Equal(Kv.HardLimits.MaxRangeKeys + 1, (int)(await ListAsync($"prefix={prefix}&count_only=true&revision={before}"))["count"]!);
         Assert.Equal(0, (int)(await ListAsync($"prefix={prefix}&count_only=true"))["count"]!);
     }
 

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Tests.Service;
 
 public sealed class MemberReachabilityTests
 {
-    private static readonly NewMember Added = new("n3", "127.0.0.1:9", null, PromotesItself: true, Instance: 0);
+    private static readonly NewMember Added = new("n3", "127.0.0.1:9", null, AutoPromote: true, Instance: 0);
 
     // Defect: a healthy member was replaced without a question.
     [Fact]

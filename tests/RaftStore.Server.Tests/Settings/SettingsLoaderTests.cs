@@ -24,7 +24,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal("http://127.0.0.1:7400", settings.Advertise);
         Assert.Equal("127.0.0.1:7500", settings.PeerAdvertise);
         Assert.Equal((100, 1000, 2000, 5000),
-            (settings.HeartbeatMs, settings.LowerElectionTimeoutMs, settings.UpperElectionTimeoutMs, settings.RequestTimeoutMs));
+            (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.RequestTimeoutMs));
         Assert.Equal((16 << 20, 256L << 20), (settings.MaxValueBytes, settings.SnapshotLogBytes));
         Assert.Equal((0, 16_384), (settings.RequestsPerSecond, settings.MaxConnections));
         Assert.Empty(settings.AllowedHosts);
@@ -69,7 +69,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal(("http://b.example:80", "b.example:90", "0.0.0.0:90"), (settings.Advertise, settings.PeerAdvertise, settings.PeerListen));
         Assert.Equal(["x.example", "*"], settings.AllowedHosts.AsEnumerable());
         Assert.Equal((1000, 60_000, 120_000, 250),
-            (settings.HeartbeatMs, settings.LowerElectionTimeoutMs, settings.UpperElectionTimeoutMs, settings.RequestTimeoutMs));
+            (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.RequestTimeoutMs));
         Assert.Equal((2 << 20, 1L << 30, 7, 9), (settings.MaxValueBytes, settings.SnapshotLogBytes, settings.RequestsPerSecond, settings.MaxConnections));
         Assert.True(settings.IsInsecure);
     }
@@ -86,7 +86,7 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         ServerSettings settings = Load("--election-timeout-lower", "150ms");
 
-        Assert.Equal((50, 150, 300), (settings.HeartbeatMs, settings.LowerElectionTimeoutMs, settings.UpperElectionTimeoutMs));
+        Assert.Equal((50, 150, 300), (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs));
     }
 
     [Fact]

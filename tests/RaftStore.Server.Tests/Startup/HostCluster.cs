@@ -51,8 +51,8 @@ internal sealed class HostCluster : IAsyncDisposable
         Advertise = $"http://clients-of-{name}",
         PeerAdvertise = PeerAddressOf(name),
         HeartbeatMs = 50,
-        LowerElectionTimeoutMs = 300,
-        UpperElectionTimeoutMs = 600,
+        MinElectionTimeoutMs = 300,
+        MaxElectionTimeoutMs = 600,
     };
 
     public Task StartAsync(string name) => StartAsync(SettingsOf(name));

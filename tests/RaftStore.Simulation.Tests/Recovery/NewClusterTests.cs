@@ -55,7 +55,7 @@ public sealed class NewClusterTests
         try
         {
             using DataDirectory directory = DataDirectory.Open(disk, Place);
-            Assert.True(directory.Identity is null || SnapshotStore.OpenUnchanged(disk, directory.SnapshotPath, Plan.Cluster).Latest is not null,
+            Assert.True(directory.Identity is null || SnapshotStore.OpenReadOnly(disk, directory.SnapshotPath, Plan.Cluster).Latest is not null,
                 $"{when}: an identity, and no state");
         }
         catch (DataDirectoryException)

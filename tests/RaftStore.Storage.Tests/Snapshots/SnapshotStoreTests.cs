@@ -105,7 +105,7 @@ public sealed class SnapshotStoreTests
         SnapshotFile older = Write(store, Metadata(5), Content(100));
         SnapshotFile damaged = Write(store, Metadata(9), Content(200));
 
-        store.Distrust(damaged);
+        store.MarkDamaged(damaged);
         store.DeleteOlder();
         Assert.Equal(older, store.Latest);
         Assert.Equal([older.FileName, damaged.FileName], disk.ListFiles(Directory).Order(StringComparer.Ordinal));
@@ -121,7 +121,7 @@ public sealed class SnapshotStoreTests
     {
         SnapshotStore store = SnapshotStore.Open(new CrashingFileSystem(), Directory, Cluster);
         SnapshotFile damaged = Write(store, Metadata(9), Content(200));
-        store.Distrust(damaged);
+        store.MarkDamaged(damaged);
         Assert.Null(store.Latest);
 
         Write(store, Metadata(9), Content(300, seed: 2));

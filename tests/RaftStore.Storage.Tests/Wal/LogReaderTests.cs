@@ -38,7 +38,7 @@ public sealed class LogReaderTests
         for (int place = 0; place < kept.Count; place++)
         {
             EntryId before = place == 0 ? EntryId.Zero : kept[place - 1].Last;
-            LogPiece piece = driver.Log!.Reader.Read(before, kept[^1].LastIndex, 3000)!;
+            LogSlice piece = driver.Log!.Reader.Read(before, kept[^1].LastIndex, 3000)!;
 
             Assert.Equal(before, piece.Before);
             Assert.Equal(kept.Skip(place).Take(piece.Batches.Count).Select(batch => batch.Crc), piece.Batches.Select(batch => batch.Crc));
@@ -203,5 +203,5 @@ public sealed class LogReaderTests
         }
     }
 
-    private static WalOptions Keeping(long bytes) => new() { SegmentBytes = 64 << 10, MaxRecycledSegments = 1, MaxKeptBytes = bytes };
+    private static WalOptions Keeping(long bytes) => new() { SegmentBytes = 64 << 10, MaxRecycledSegments = 1, MaxRetainedBytes = bytes };
 }

@@ -92,10 +92,10 @@ public sealed class LogWriterTests
         LogDriver driver = new LogDriver().Start();
         LogWriter writer = new(driver.Log!, () => now);
         writer.Enqueue(Request(1, LogDriver.Batch(1, 1)));
-        Assert.True(writer.RunOnce()!.Value.MakesSpace);
+        Assert.True(writer.RunOnce()!.Value.IsPreallocating);
         driver.Disk.CapacityBytes = 0;
 
-        Assert.False(writer.RunOnce()!.Value.MakesSpace);
+        Assert.False(writer.RunOnce()!.Value.IsPreallocating);
         Assert.Null(writer.RunOnce());
         Assert.False(writer.HasWork);
         writer.Enqueue(
@@ -103,7 +103,7 @@ public sealed class LogWriterTests
         LogCompletion completion = writer.RunOnce()!.Value;
         Assert.Equal(new PersistToken(2), completion.Token);
         Assert.InRange(completion.ReservedBytes, 1, 36 << 10);
-        Assert.False(completion.MakesSpace);
+        Assert.False(completion.IsPreallocating);
 
         driver.Disk.CapacityBytes = long.MaxValue;
         Assert.False(writer.HasWork);
@@ -180,7 +180,7 @@ public sealed class LogWriterTests
             next++;
         }
 
-        Assert.False(writer.RunOnce()!.Value.MakesSpace);
+        Assert.False(writer.RunOnce()!.Value.IsPreallocating);
         writer.RequestPurge(next - 2);
         writer.RunOnce();
         Assert.False(driver.Log.WantsSpare);
@@ -194,7 +194,7 @@ public sealed class LogWriterTests
             next++;
         }
 
-        Assert.True(writer.MakesSpace);
+        Assert.True(writer.IsPreallocating);
     }
 
     [Fact]

@@ -34,7 +34,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         return error;
     }
 
-    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions rights, KvState? state) => _plan.IsAllowed(rights, state);
+    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => _plan.IsAllowed(permissions, state);
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
@@ -44,7 +44,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
             return entry.Unchanged(KvStatus.RangeTooLarge);
         }
 
-        entry.GoOnWith(CheckAndCarryOut(_plan, entry));
+        entry.ContinueWith(CheckAndCarryOut(_plan, entry));
         return entry.Result;
     }
 
@@ -84,7 +84,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
         (entry.HasCheckedQuota, entry.Inline) = (true, cost.Inline);
         state.SortEvents();
-        entry.GoOnWith(CarryOut(chosen, entry));
+        entry.ContinueWith(CarryOut(chosen, entry));
         yield return null;
     }
 
@@ -97,7 +97,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
             entry.LikelyLeaf = branch.LikelyLeaves?[i];
             if (nested is not null)
             {
-                entry.GoOnWith(CarryOut(nested, entry));
+                entry.ContinueWith(CarryOut(nested, entry));
                 yield return null;
                 parts.Add(entry.Result);
                 continue;

@@ -79,7 +79,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     /// <summary>True if a put keeps the key's value or lease, or names the lease that ends with the key's version.</summary>
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == PutLeaseKind.Kept
-        || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsOfOneKey: true });
+        || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
     /// <summary>True if an operation changes a key whose old version a later put needs. Puts are checked against the state before the transaction.</summary>
     /// <param name="needed">The keys of such puts after this branch. It gets those of the branch.</param>

@@ -20,10 +20,10 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     internal bool MayGrow => Operations.Any(operation => operation.Nested?.MayGrow ?? KvCommand.MayGrow(operation.Command.Span));
 
     /// <summary>Whether somebody may ask for it: for every comparison and every operation, of both branches.</summary>
-    internal bool IsAllowed(AccountPermissions rights, KvState? state) =>
-        Compares.All(compare => compare.Range is { } range ? rights.MayRead(range) : rights.MayRead(compare.Key.Span))
-        && Operations.All(operation => operation.Nested?.IsAllowed(rights, state)
-            ?? CommandList.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, rights, state));
+    internal bool IsAllowed(AccountPermissions permissions, KvState? state) =>
+        Compares.All(compare => compare.Range is { } range ? permissions.MayRead(range) : permissions.MayRead(compare.Key.Span))
+        && Operations.All(operation => operation.Nested?.IsAllowed(permissions, state)
+            ?? CommandList.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, permissions, state));
 
     /// <summary>The number of comparisons and operations in all branches.</summary>
     internal int Total => Compares.Length + Operations.Sum(operation => 1 + (operation.Nested?.Total ?? 0));

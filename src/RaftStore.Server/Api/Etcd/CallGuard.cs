@@ -35,7 +35,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     public void Check(HttpContext context, object request)
     {
         if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && host.Members is { } members && members.IsLearner(host.Id)
-            && members.Find(host.Id) is { PromotesItself: false })
+            && members.Find(host.Id) is { AutoPromote: false })
         {
             throw EtcdErrors.IsLearner();
         }
@@ -98,7 +98,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
 
     private async Task WatchLeaderAsync(CancellationToken end)
     {
-        int intervalMs = settings.LowerElectionTimeoutMs / 2;
+        int intervalMs = settings.MinElectionTimeoutMs / 2;
         for (int without = 0; without < 2 * MaxTimeouts && !end.IsCancellationRequested;)
         {
             await Task.Delay(intervalMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -38,7 +38,7 @@ internal sealed class EtcdClusterService(NodeHost host, StoreService store, Memb
             throw EtcdErrors.Precondition("too many learner members in cluster");
         }
 
-        NewMember added = new(peer, peer, Client: null, PromotesItself: !request.IsLearner, Instance: 0);
+        NewMember added = new(peer, peer, Client: null, AutoPromote: !request.IsLearner, Instance: 0);
         MemberOutcome outcome = await members.AddAsync(call.Service, added, NodeId.None, force: true);
         Throw(outcome);
         return new MemberAddResponse
@@ -81,7 +81,7 @@ internal sealed class EtcdClusterService(NodeHost host, StoreService store, Memb
         Name = MemberService.IsNameless(member) ? null : member.Name,
         PeerUrls = [(usesTls ? "https://" : "http://") + member.PeerAddress],
         ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
-        IsLearner = configuration.IsLearner(member.Id) && !member.PromotesItself,
+        IsLearner = configuration.IsLearner(member.Id) && !member.AutoPromote,
     };
 
     private NodeId Find(ulong id)

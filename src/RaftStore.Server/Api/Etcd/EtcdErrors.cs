@@ -62,7 +62,7 @@ internal static class EtcdErrors
     public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
 
     /// <summary>The error for somebody who may not read a key.</summary>
-    public static RpcException Of(AccessDeniedException denied) => Of(denied.IsKnown ? Permissions.Refuse(isKnown: true) : Permissions.LoginEnded());
+    public static RpcException Of(AccessDeniedException denied) => Of(denied.IsAuthenticated ? Permissions.Refuse(isKnown: true) : Permissions.LoginEnded());
 
     /// <summary>The error for one of the service's.</summary>
     public static RpcException Of(Problem problem)

@@ -20,7 +20,7 @@ internal sealed class EtcdLeaseService(NodeHost host, StoreService store, Server
     private const int MaxRenewals = 1000;
 
     /// <summary>The shortest time to live: one and a half election timeouts, so that an election does not end a lease.</summary>
-    private long MinTtl => ((settings.LowerElectionTimeoutMs * 3 / 2) + 999) / 1000;
+    private long MinTtl => ((settings.MinElectionTimeoutMs * 3 / 2) + 999) / 1000;
 
     /// <summary>Grants a lease.</summary>
     public async Task<LeaseGrantResponse> GrantAsync(EtcdCall call, LeaseGrantRequest request)
@@ -113,8 +113,8 @@ internal sealed class EtcdLeaseService(NodeHost host, StoreService store, Server
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
         KvView view = await ReadAsync(call);
-        AccountPermissions rights = view.Table<AuthView>().RightsOf(call.Service.Caller.Account);
-        if (!rights.IsEverything && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => rights.MayRead(key))))
+        AccountPermissions rights = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
+        if (!rights.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => rights.MayRead(key))))
         {
             throw EtcdErrors.Of(Permissions.Refuse(true));
         }

@@ -121,8 +121,8 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         WriteKnown(json, "lag"u8, member.MatchIndex < 0 ? -1 : Math.Max(0, view.CommitIndex - member.MatchIndex));
         json.WriteBoolean("healthy"u8, IsHealthy(view, member));
         WriteKnown(json, "lastContactMs"u8, member.LastContactMs);
-        json.WriteBoolean("hasLogSpace"u8, member.Room.InLog);
-        json.WriteBoolean("hasMemory"u8, member.Room.InMemory);
+        json.WriteBoolean("hasLogSpace"u8, member.Capacity.InLog);
+        json.WriteBoolean("hasMemory"u8, member.Capacity.InMemory);
         if (member.Snapshot is { } snapshot)
         {
             json.WriteStartObject("snapshot"u8);
@@ -134,7 +134,7 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
         if (!member.IsVoter)
         {
             json.WriteBoolean("caughtUp"u8, member.IsCaughtUp);
-            json.WriteBoolean("promotesItself"u8, member.Member.PromotesItself);
+            json.WriteBoolean("promotesItself"u8, member.Member.AutoPromote);
             json.WriteString("replaces"u8, member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString());
         }
 
@@ -143,7 +143,7 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
 
     /// <summary>A member is healthy if it answered the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>
-        view.FromLeader && (member.Member.Id == view.Leader || (member.LastContactMs >= 0 && member.LastContactMs <= settings.LowerElectionTimeoutMs));
+        view.FromLeader && (member.Member.Id == view.Leader || (member.LastContactMs >= 0 && member.LastContactMs <= settings.MinElectionTimeoutMs));
 
     private void WriteForming(Utf8JsonWriter json)
     {

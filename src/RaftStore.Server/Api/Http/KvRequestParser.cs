@@ -156,7 +156,7 @@ internal static class KvRequestParser
                 return into.ProgressMs is not null ? null : Invalid("'progress' must be a whole number with ms, s, m or h.");
             case KvParameters.Ttl:
                 bool isTtl = Quantities.TryParseDuration(query.Value, out long ttlMs) && KvLease.IsTtl(ttlMs);
-                into.Lease = PutLease.Lasting(ttlMs);
+                into.Lease = PutLease.WithTtl(ttlMs);
                 return isTtl ? null : TimeToLive.Invalid("ttl", ProblemType.InvalidParameter);
             case KvParameters.Lease:
                 into.Lease = PutLease.Of(long.TryParse(query.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long lease) ? lease : 0);

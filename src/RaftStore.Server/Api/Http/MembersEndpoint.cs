@@ -108,7 +108,7 @@ internal sealed class MembersEndpoint(NodeHost host, MemberService members, Body
             return outcome.Problem;
         }
 
-        string? leader = outcome.Members.Find(outcome.Outcome.Result == AdminResult.AlreadySo ? to : outcome.Outcome.Member)?.Name;
+        string? leader = outcome.Members.Find(outcome.Outcome.Result == AdminResult.Unchanged ? to : outcome.Outcome.Member)?.Name;
         Write(context.Response, json => json.WriteString("leader"u8, leader));
         return null;
     }

@@ -58,7 +58,7 @@ internal sealed class RequestBodyBudget : IDisposable
 
     /// <summary>The limit for a machine or container with this much memory: a sixteenth of it, 64 MiB at most, but always enough for one body of the
     /// maximum length.</summary>
-    public static long BytesMaxFor(long memoryBytes) => Math.Max(Kv.KvCommand.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
+    public static long BytesMaxFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();

@@ -92,7 +92,7 @@ internal sealed class RequestPipeline
         }
         catch (Exception exception) when (exception is AccessDeniedException or RevisionCompactedException)
         {
-            problem = exception is AccessDeniedException denied ? Permissions.Refuse(denied.IsKnown) : Outcomes.Of((RevisionCompactedException)exception);
+            problem = exception is AccessDeniedException denied ? Permissions.Refuse(denied.IsAuthenticated) : Outcomes.Of((RevisionCompactedException)exception);
             _failures.RefuseOrAbort(context, problem);
         }
         catch (BadHttpRequestException exception)

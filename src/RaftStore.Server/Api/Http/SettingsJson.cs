@@ -94,11 +94,11 @@ internal static class SettingsJson
 
     private static string RangeOf(KvSetting setting) => setting.Unit switch
     {
-        KvSettingUnit.Bytes => string.Create(CultureInfo.InvariantCulture, $"a number of bytes from {setting.Least} to {setting.Most}"),
-        KvSettingUnit.Percent => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Least} to {setting.Most}, in percent"),
-        KvSettingUnit.Count => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Least} to {setting.Most}"),
-        KvSettingUnit.Milliseconds => $"a duration from \"{Quantities.FormatDuration(setting.Least)}\" to "
-            + $"\"{Quantities.FormatDuration(setting.Most)}\", such as \"500ms\", \"10s\", \"5m\" or \"1h\"",
+        KvSettingUnit.Bytes => string.Create(CultureInfo.InvariantCulture, $"a number of bytes from {setting.Min} to {setting.Max}"),
+        KvSettingUnit.Percent => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Min} to {setting.Max}, in percent"),
+        KvSettingUnit.Count => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Min} to {setting.Max}"),
+        KvSettingUnit.Milliseconds => $"a duration from \"{Quantities.FormatDuration(setting.Min)}\" to "
+            + $"\"{Quantities.FormatDuration(setting.Max)}\", such as \"500ms\", \"10s\", \"5m\" or \"1h\"",
         _ => throw new ArgumentOutOfRangeException(nameof(setting), setting.Unit, "Not a unit."),
     };
 

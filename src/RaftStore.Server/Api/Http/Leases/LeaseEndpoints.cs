@@ -242,7 +242,7 @@ internal sealed class LeaseEndpoints(StoreService store, BodyReader bodies, Comm
 
     private Problem? WriteTerms(HttpContext context, KvResult result)
     {
-        LeaseTerms lease = result.Lease!.Value;
+        LeaseGrant lease = result.Lease!.Value;
         common.Apply(context.Response, result.Revision);
         WholeBody.WriteJson(context.Response, json =>
         {

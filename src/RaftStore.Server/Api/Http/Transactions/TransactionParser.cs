@@ -218,7 +218,7 @@ internal sealed class TransactionParser(bool isUtf8)
                 case "ttl":
                     lease = member.Value.ValueKind == JsonValueKind.String && Quantities.TryParseDuration(member.Value.GetString(), out long ttlMs)
                         && KvLease.IsTtl(ttlMs)
-                        ? PutLease.Lasting(ttlMs)
+                        ? PutLease.WithTtl(ttlMs)
                         : throw new TransactionFormatException(TimeToLive.Invalid("ttl", ProblemType.InvalidRequest).Detail);
                     break;
                 case "lease":

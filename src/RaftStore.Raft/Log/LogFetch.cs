@@ -1,5 +1,3 @@
-using RaftStore.Raft.Roles;
-
 namespace RaftStore.Raft.Log;
 
 /// <summary>Asks for entries that a follower lacks and that are no longer in memory. The log on disk may have them.</summary>
@@ -15,4 +13,4 @@ public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryI
 /// <param name="Before">The entry before the first batch; null if the log on disk no longer reaches back that far.</param>
 /// <param name="Batches">Consecutive batches of this node's own log; empty if <paramref name="Before"/> is null.</param>
 /// <param name="LogBaseIndex">The log on disk can be read after this entry. A snapshot must reach at least this far to help the follower.</param>
-public sealed record Backlog(LogFetchRequest Request, EntryId? Before, IReadOnlyList<EntryBatch> Batches, long LogBaseIndex);
+public sealed record LogFetchResponse(LogFetchRequest Request, EntryId? Before, IReadOnlyList<EntryBatch> Batches, long LogBaseIndex);

@@ -3,7 +3,7 @@ namespace RaftStore.Raft.State;
 /// <summary>Bounds how old this node's applied state is. A heartbeat returns a timestamp of this node's own clock. What the leader had committed when
 /// it sent the heartbeat is at least as new as that timestamp, minus the age of the leader's last contact with a quorum. Clocks of two machines are
 /// never compared.</summary>
-internal sealed class Freshness(long startMs)
+internal sealed class StalenessTracker(long startMs)
 {
     // The bound that this node is waiting to apply, and the newest one after it. If we kept only the newest, every heartbeat would raise the index, and a
     // node that applies slowly would never reach it.

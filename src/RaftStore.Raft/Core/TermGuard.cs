@@ -13,7 +13,7 @@ namespace RaftStore.Raft.Core;
 /// missing here, and may hold the only log that can win an election (thesis §4.1). So it is heard once there has been no leader for a long time.</item>
 /// </list>
 /// </remarks>
-internal sealed class Hearing(CoreState state)
+internal sealed class TermGuard(CoreState state)
 {
     /// <summary>How far a term may lie above the highest that a member has used: as far as one election a second would raise it in twelve days. A node that
     /// was away still has its old term, and no cluster gets further ahead than this in the meantime.</summary>
@@ -21,7 +21,7 @@ internal sealed class Hearing(CoreState state)
 
     /// <summary>The same limit for a non-member. It is so small that the members still accept this node's term after it has adopted one from a
     /// non-member.</summary>
-    public const long MaxStrangersTermsAhead = MaxTermsAhead / 64;
+    public const long MaxNonMemberTermsAhead = MaxTermsAhead / 64;
 
     /// <summary>The highest term that this node accepted from a member. Terms from others do not count, so that they cannot lead this node out of the
     /// members' reach step by step.</summary>
@@ -60,7 +60,7 @@ internal sealed class Hearing(CoreState state)
     }
 
     private bool IsCredible(long term, bool isTrusted)
-        => isTrusted ? term <= _spoken + MaxTermsAhead : state.IsLongWithoutLeader && term <= _spoken + MaxStrangersTermsAhead;
+        => isTrusted ? term <= _spoken + MaxTermsAhead : state.IsLongWithoutLeader && term <= _spoken + MaxNonMemberTermsAhead;
 
     // This node may not know yet that its leader, or the candidate it voted for, is a member.
     private bool IsTrusted(NodeId from, Role role)

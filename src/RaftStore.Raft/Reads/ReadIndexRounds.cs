@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Reads;
 
 /// <summary>A leader's heartbeats, which confirm that it still led when a round began. They answer reads (thesis §6.4), and measure how long ago the
 /// leader had contact with a quorum.</summary>
-internal sealed class Confirmations
+internal sealed class ReadIndexRounds
 {
     /// <summary>How many rounds' start times are remembered. An answer to an older round proves a contact too long ago to be useful.</summary>
     private const int RememberedRounds = 64;
@@ -19,7 +19,7 @@ internal sealed class Confirmations
     private readonly Func<Progress, long> _isAsking;
     private NodeId _asking;
 
-    public Confirmations(CoreState state, Replicator replicator)
+    public ReadIndexRounds(CoreState state, Replicator replicator)
     {
         _state = state;
         _replicator = replicator;
@@ -57,7 +57,7 @@ internal sealed class Confirmations
         _roundStartMs[_reads.Round % RememberedRounds] = _state.NowMs;
         if (hasCommittedInTerm && QuorumContactMs() is >= 0 and long contactMs)
         {
-            _state.Freshness.Offer(contactMs, _state.CommitIndex, _state.Log.AppliedIndex);
+            _state.Staleness.Offer(contactMs, _state.CommitIndex, _state.Log.AppliedIndex);
         }
 
         foreach (Progress follower in _replicator.Followers)
@@ -96,7 +96,7 @@ internal sealed class Confirmations
             follower.Inflight.ArrivedTo(response.AppliedIndex);
         }
 
-        follower.Room = response.Room;
+        follower.Capacity = response.Capacity;
         follower.MayLead = response.MayLead;
         if (response.ReadRound > follower.AnsweredRound)
         {

@@ -7,7 +7,7 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 namespace RaftStore.Raft.Tests.Roles;
 
 /// <summary>Followers that need entries older than those in memory are served from the log on disk. Catalogue 83.</summary>
-public sealed class BacklogTests
+public sealed class LogFetchTests
 {
     [Fact]
     public void Follower_FarBehind_IsServedFromLogOnDisk()
@@ -41,7 +41,7 @@ public sealed class BacklogTests
         Assert.Equal(Enumerable.Range(2, received.Count).Select(index => (long)index), received);
         Assert.Equal(node.Raft.LastEntry.Index, received[^1]);
         Assert.Empty(node.SnapshotsWanted);
-        Assert.All(node.BacklogWanted, request => Assert.True(request.UpTo <= node.Raft.AppliedIndex));
+        Assert.All(node.LogFetchRequests, request => Assert.True(request.UpTo <= node.Raft.AppliedIndex));
     }
 
     [Fact]
@@ -88,12 +88,12 @@ public sealed class BacklogTests
         Driver node = LeaderWithItsLogOnDisk();
         node.Raft.PeerUnreachable(Node(2));
         node.Take();
-        LogFetchRequest asked = node.BacklogWanted[0];
+        LogFetchRequest asked = node.LogFetchRequests[0];
         node.Forget();
 
-        node.Raft.Take(new Backlog(asked, null, [], asked.UpTo));
-        node.Raft.Take(new Backlog(asked with { Term = 0 }, null, [], asked.UpTo));
-        node.Raft.Take(new Backlog(asked with { Follower = Node(99) }, null, [], asked.UpTo));
+        node.Raft.LogFetched(new LogFetchResponse(asked, null, [], asked.UpTo));
+        node.Raft.LogFetched(new LogFetchResponse(asked with { Term = 0 }, null, [], asked.UpTo));
+        node.Raft.LogFetched(new LogFetchResponse(asked with { Follower = Node(99) }, null, [], asked.UpTo));
         node.Take();
 
         Assert.Empty(node.SnapshotsWanted);
@@ -103,7 +103,7 @@ public sealed class BacklogTests
     [Fact]
     public void Cluster_FollowerAwayForLong_CatchesUpWithoutSnapshot()
     {
-        var cluster = new InMemoryCluster(3, 5, new RaftOptions { Id = Node(1), Seed = 1, CatchUpBytes = 500, BacklogBytes = 300 });
+        var cluster = new InMemoryCluster(3, 5, new RaftOptions { Id = Node(1), Seed = 1, CatchUpBytes = 500, LogFetchBytes = 300 });
         TestMember leader = cluster.WaitForLeader();
         TestMember away = cluster.Members.First(member => member != leader);
         cluster.Disconnect(away);
@@ -124,7 +124,7 @@ public sealed class BacklogTests
         var disk = new TestDisk();
         disk.Preload(Batches(1, terms));
         Driver node = new Driver(logTerms: terms,
-            options: new RaftOptions { Id = Node(1), Seed = 1, CatchUpBytes = 0, BacklogBytes = 300, MaxAppendBytes = 200, MaxInflightMessages = 3 })
+            options: new RaftOptions { Id = Node(1), Seed = 1, CatchUpBytes = 0, LogFetchBytes = 300, MaxAppendBytes = 200, MaxInflightMessages = 3 })
         {
             Disk = disk,
         }.Elected(noOpCommitted: false);

@@ -4,7 +4,7 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>Decides how a node votes. The rules are the same in every role; only whether the node is in contact with a leader depends on the role.</summary>
-internal static class Voter
+internal static class VoteRules
 {
     /// <summary>Answers a pre-vote (thesis §9.6). Nothing on this node changes: not its term, not its vote, and above all not the time when it last
     /// heard a leader.</summary>

@@ -4,11 +4,11 @@ using RaftStore.Raft;
 namespace RaftStore.Storage.Tests;
 
 /// <summary>Whatever happens while a quarantine mark is written, it is there or it is not. An unreadable mark still counts.</summary>
-public sealed class QuarantineMarkTests
+public sealed class QuarantineMarkerTests
 {
     private const string Root = "data/n2";
 
-    private static readonly QuarantineNote Note = new(3000, "0102030405060708090a0b0c0d0e0f10", "1112131415161718191a1b1c1d1e1f20", HasMajority: false);
+    private static readonly QuarantineInfo Note = new(3000, "0102030405060708090a0b0c0d0e0f10", "1112131415161718191a1b1c1d1e1f20", HasMajority: false);
 
     [Fact]
     public void Mark_Written_FoundUntilRemoved()
@@ -36,9 +36,9 @@ public sealed class QuarantineMarkTests
     {
         CrashingFileSystem disk = Formed();
         MarkOf(disk).Write(Note);
-        disk.SetContent($"{Root}/{QuarantineMark.Name}", Encoding.UTF8.GetBytes(content));
+        disk.SetContent($"{Root}/{QuarantineMarker.Name}", Encoding.UTF8.GetBytes(content));
 
-        Assert.Equal(new QuarantineNote(0, "", "", HasMajority: true), MarkOf(disk).Read());
+        Assert.Equal(new QuarantineInfo(0, "", "", HasMajority: true), MarkOf(disk).Read());
     }
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed class QuarantineMarkTests
             {
                 CrashingFileSystem disk = Formed();
                 disk.CrashAt = disk.Operations + step;
-                List<QuarantineNote?> possible = [null];
+                List<QuarantineInfo?> possible = [null];
                 try
                 {
                     possible = [null, Note];
@@ -74,7 +74,7 @@ public sealed class QuarantineMarkTests
     }
 
     [Fact]
-    public void TakeReplacement_MarkedDirectory_MovesMarkAside()
+    public void CommitReplacement_MarkedDirectory_MovesMarkAside()
     {
         ClusterId coming = new(0xFEDCBA9876543210);
         bool crashed = true;
@@ -88,7 +88,7 @@ public sealed class QuarantineMarkTests
             try
             {
                 using DataDirectory directory = DataDirectory.Open(disk, Root);
-                directory.TakeReplacement();
+                directory.CommitReplacement();
             }
             catch (CrashException)
             {
@@ -99,11 +99,11 @@ public sealed class QuarantineMarkTests
             disk.Restart();
             using DataDirectory reopened = DataDirectory.Open(disk, Root);
             Assert.Equal(reopened.Identity!.Cluster == coming ? null : Note, reopened.Quarantine.Read());
-            Assert.Equal(reopened.Identity.Cluster == coming, disk.FileExists($"{Root}/before-{coming}/{QuarantineMark.Name}"));
+            Assert.Equal(reopened.Identity.Cluster == coming, disk.FileExists($"{Root}/before-{coming}/{QuarantineMarker.Name}"));
         }
     }
 
-    private static QuarantineMark MarkOf(CrashingFileSystem disk)
+    private static QuarantineMarker MarkOf(CrashingFileSystem disk)
     {
         disk.Restart();
         using DataDirectory directory = DataDirectory.Open(disk, Root);

@@ -7,7 +7,7 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 namespace RaftStore.Raft.Tests;
 
 /// <summary>The possible effects of one message: every kind, from any sender on a peer port, with every impossible number.</summary>
-public sealed class HearingTests
+public sealed class TermGuardTests
 {
     private const uint Member = 2;
     private const uint Stranger = 9;
@@ -57,7 +57,7 @@ public sealed class HearingTests
     {
         foreach (Func<Driver> start in Starts())
         {
-            foreach (long ahead in (long[])[Hearing.MaxTermsAhead + 1, 1L << 40, Absurd - 100])
+            foreach (long ahead in (long[])[TermGuard.MaxTermsAhead + 1, 1L << 40, Absurd - 100])
             {
                 Driver node = start();
                 ExpectUnchanged(node, MessageOf(kind, Node(Member), node.Raft.Term + ahead, 0));
@@ -82,9 +82,9 @@ public sealed class HearingTests
     {
         Driver node = new Driver().Following(3, 1);
 
-        node.Step(new Heartbeat(Node(Member), node.Id, 1 + Hearing.MaxTermsAhead, 0, 0, -1, 0, 0));
+        node.Step(new Heartbeat(Node(Member), node.Id, 1 + TermGuard.MaxTermsAhead, 0, 0, -1, 0, 0));
 
-        Assert.Equal((1 + Hearing.MaxTermsAhead, Node(Member)), (node.Raft.Term, node.Raft.Leader));
+        Assert.Equal((1 + TermGuard.MaxTermsAhead, Node(Member)), (node.Raft.Term, node.Raft.Leader));
     }
 
     /// <summary>Anybody who can name one member can name them all.</summary>
@@ -116,7 +116,7 @@ public sealed class HearingTests
             node.Sync();
         }
 
-        Assert.InRange(node.Raft.Term, 2, 1 + (Hearing.MaxTermsAhead / 2));
+        Assert.InRange(node.Raft.Term, 2, 1 + (TermGuard.MaxTermsAhead / 2));
         Driver other = new Driver(id: 3).Following(1, 1);
         other.Step(new PreVoteResponse(node.Id, other.Id, node.Raft.Term, false));
         Assert.Equal(node.Raft.Term, other.Raft.Term);

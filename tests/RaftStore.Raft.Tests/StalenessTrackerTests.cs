@@ -6,7 +6,7 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 namespace RaftStore.Raft.Tests;
 
 /// <summary>The promised bound on staleness: now − echoed timestamp + age of the leader's quorum contact, once that commit is applied.</summary>
-public sealed class FreshnessTests
+public sealed class StalenessTrackerTests
 {
     [Fact]
     public void StalenessMs_NeverHeardFromALeader_Unknown()
@@ -35,7 +35,7 @@ public sealed class FreshnessTests
     [Fact]
     public void StalenessMs_NewerBoundsWhileOneWaits_FirstStillCounts()
     {
-        var freshness = new Freshness(startMs: 0);
+        var freshness = new StalenessTracker(startMs: 0);
         freshness.Offer(asOfMs: 100, commitIndex: 5, appliedIndex: 0);
         freshness.Offer(asOfMs: 200, commitIndex: 9, appliedIndex: 0);
         freshness.Offer(asOfMs: 300, commitIndex: 12, appliedIndex: 0);
@@ -51,7 +51,7 @@ public sealed class FreshnessTests
     [Fact]
     public void StalenessMs_OlderBound_ChangesNothing()
     {
-        var freshness = new Freshness(startMs: 0);
+        var freshness = new StalenessTracker(startMs: 0);
         freshness.Offer(300, 1, 1);
 
         freshness.Offer(200, 1, 1);
@@ -113,7 +113,7 @@ public sealed class FreshnessTests
         node.Elapse(100);
         node.Step(new HeartbeatResponse(Node(2), Node(1), 1, 1, 777, 1));
         Assert.Equal(0, node.Raft.StalenessMs(node.NowMs));
-        node.Raft.KeepsCommitted = true;
+        node.Raft.IsApplyPaused = true;
         node.Propose("a");
         node.Acknowledge(2, 2);
         node.Acknowledge(3, 2);
@@ -125,7 +125,7 @@ public sealed class FreshnessTests
         Assert.InRange(node.Raft.StalenessMs(node.NowMs), -1, 200);
         Assert.NotEqual(0, node.Raft.StalenessMs(node.NowMs));
 
-        node.Raft.KeepsCommitted = false;
+        node.Raft.IsApplyPaused = false;
         node.Take();
         Assert.Equal(0, node.Raft.StalenessMs(node.NowMs));
     }

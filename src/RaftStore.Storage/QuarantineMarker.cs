@@ -9,11 +9,11 @@ namespace RaftStore.Storage;
 /// <param name="OwnHash">The hash of the node's own state.</param>
 /// <param name="OtherHash">The hash of the others' state.</param>
 /// <param name="HasMajority">True if a majority agreed on the other hash.</param>
-public sealed record QuarantineNote(long Index, string OwnHash, string OtherHash, bool HasMajority);
+public sealed record QuarantineInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
 /// <summary>The file that marks this node's state as known to be wrong. Only its existence counts. The content is for people, so even a damaged file is
 /// a mark. One thread at a time.</summary>
-public sealed class QuarantineMark
+public sealed class QuarantineMarker
 {
     /// <summary>The file's name in the data directory.</summary>
     public const string Name = "quarantine.json";
@@ -26,7 +26,7 @@ public sealed class QuarantineMark
     private readonly IFileSystem _files;
     private readonly string _directory;
 
-    internal QuarantineMark(IFileSystem files, string directory)
+    internal QuarantineMarker(IFileSystem files, string directory)
     {
         _files = files;
         _directory = directory;
@@ -35,7 +35,7 @@ public sealed class QuarantineMark
     private string Path => DurableFiles.Combine(_directory, Name);
 
     /// <summary>Reads the mark; null if there is none.</summary>
-    public QuarantineNote? Read()
+    public QuarantineInfo? Read()
     {
         if (!_files.FileExists(Path))
         {
@@ -46,7 +46,7 @@ public sealed class QuarantineMark
         {
             using JsonDocument document = JsonDocument.Parse(DurableFiles.ReadWhole(_files, Path, MaxLengthBytes));
             JsonElement root = document.RootElement;
-            return new QuarantineNote(
+            return new QuarantineInfo(
                 Math.Max(0, root.GetProperty("index").GetInt64()),
                 root.GetProperty("ownHash").GetString() ?? "",
                 root.GetProperty("otherHash").GetString() ?? "",
@@ -55,13 +55,13 @@ public sealed class QuarantineMark
         catch (Exception failure) when (failure is DataDirectoryException or JsonException or InvalidOperationException or KeyNotFoundException
             or FormatException)
         {
-            return new QuarantineNote(0, "", "", HasMajority: true);
+            return new QuarantineInfo(0, "", "", HasMajority: true);
         }
     }
 
     /// <summary>Makes a mark durable, replacing any earlier one.</summary>
     /// <exception cref="StorageIoException">It is not known to be durable.</exception>
-    public void Write(QuarantineNote note)
+    public void Write(QuarantineInfo note)
     {
         ArrayBufferWriter<byte> text = new();
         using (Utf8JsonWriter json = new(text, Layout))
