@@ -7,7 +7,9 @@ using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;
@@ -51,7 +53,7 @@ internal sealed class RaftStoreNode : IContender
         NodeOptions options = new() { Cluster = identity.Cluster, Raft = new RaftOptions { Id = member.Id, Seed = (ulong)Random.Shared.NextInt64() } };
         _replica = new Replica(options, recovered.Start, _transport);
         _runtime = new NodeRuntime(_replica, recovered.Start.Log, Fail);
-        PeerInfo sighting = new() { Name = member.Name, Stage = NodeStage.Formed, Life = 1, PeerAddress = member.PeerAddress };
+        PeerInfo sighting = new() { Name = member.Name, Stage = NodeStage.Formed, Incarnation = 1, PeerAddress = member.PeerAddress };
         _reception = new PeerAcceptor(self, (_, _) => sighting, limits, sockets, NullLogger.Instance);
         _listener = new PeerListener(member.PeerAddress, _reception, limits, sockets, NullLogger.Instance, Fail);
     }

@@ -52,7 +52,7 @@ public enum AdminResult
     Lagging = 14,
 
     /// <summary>The target did not take over within an election timeout, and the old leader still leads.</summary>
-    NotTakenOver = 15,
+    TransferFailed = 15,
 
     /// <summary>The state to repair is not known to be wrong.</summary>
     NotQuarantined = 16,

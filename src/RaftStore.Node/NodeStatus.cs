@@ -1,4 +1,4 @@
-using RaftStore.Node.Corruption;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Roles;

@@ -8,5 +8,5 @@ public enum ResumeOn
 
     /// <summary>The pump's thread, if that is faster. The caller promises to be quick and never to block. This saves waking another thread, which
     /// costs more than a short answer.</summary>
-    Pump,
+    EventLoop,
 }

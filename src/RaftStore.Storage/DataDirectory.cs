@@ -22,9 +22,9 @@ public enum BootstrapPhase
 /// <param name="Node">This node's id in the cluster.</param>
 /// <param name="Name">Its name.</param>
 /// <param name="State">Whether the cluster is formed.</param>
-/// <param name="Founders">The founding configuration, in force until a snapshot or an entry brings another. For a node that joined later: the members
+/// <param name="InitialMembers">The founding configuration, in force until a snapshot or an entry brings another. For a node that joined later: the members
 /// it was told when it joined, including itself.</param>
-public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration Founders)
+public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
 {
     /// <summary>The number with which a joining node's directory claimed its id; 0 for a founder.</summary>
     public ulong Instance { get; init; }

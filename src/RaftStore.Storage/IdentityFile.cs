@@ -42,11 +42,11 @@ internal static class IdentityFile
             json.WriteNumber("node", identity.Node.Value);
             json.WriteString("name", identity.Name);
             json.WriteString("state", identity.State == BootstrapPhase.Formed ? "formed" : "forming");
-            Write(json, "founders", identity.Founders.Voters);
+            Write(json, "founders", identity.InitialMembers.Voters);
             if (identity.Instance != 0)
             {
-                Write(json, "learners", identity.Founders.Learners);
-                json.WriteNumber("nextId", identity.Founders.NextId.Value);
+                Write(json, "learners", identity.InitialMembers.Learners);
+                json.WriteNumber("nextId", identity.InitialMembers.NextId.Value);
                 json.WriteString("instance", Hex(identity.Instance));
             }
 

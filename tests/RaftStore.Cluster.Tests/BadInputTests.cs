@@ -61,7 +61,7 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
         using var stranger = ServerProcess.Start(
         [
             "--name", "n9", "--data", Path.Combine(cluster.Directory, "n9"), "--listen", $"http://127.0.0.1:{Ports.Next()}", "--peer-listen", peer,
-            "--cluster", $"n9={peer},{cluster.Founders}",
+            "--cluster", $"n9={peer},{cluster.InitialMembers}",
         ]);
         for (int i = 0; i < 100; i++)
         {

@@ -82,7 +82,7 @@ public sealed class ManyKeysTests
         NodeIdentity identity = directory.Identity!;
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
         using SnapshotFileWriter writer = snapshots.Create(
-            new SnapshotMetadata(new EntryId(state.AppliedIndex, 1), state.ClusterTimeMs, identity.Founders, LengthBytes: 0));
+            new SnapshotMetadata(new EntryId(state.AppliedIndex, 1), state.ClusterTimeMs, identity.InitialMembers, LengthBytes: 0));
         state.WriteSnapshot(writer);
         writer.Commit();
     }

@@ -96,7 +96,7 @@ public sealed class RepairTests
 
         store.Publish();
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
-        using SnapshotFileWriter writer = snapshots.Create(new SnapshotMetadata(last.Last, last.ClusterTimeMs, identity.Founders, LengthBytes: 0));
+        using SnapshotFileWriter writer = snapshots.Create(new SnapshotMetadata(last.Last, last.ClusterTimeMs, identity.InitialMembers, LengthBytes: 0));
         store.Current.WriteSnapshot(writer);
         writer.Commit();
 

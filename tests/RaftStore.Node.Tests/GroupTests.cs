@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
+using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
@@ -49,8 +50,8 @@ public sealed class NodeRuntimeTests
         int onPump = 0;
         for (int i = 0; i < 200; i++)
         {
-            await replica.WriteAsync(TestCluster.Put("k", $"{i}"), NodeClock.SystemMs + 30_000, ResumeOn.Pump);
-            onPump += NodeRuntime.IsMainThread ? 1 : 0;
+            await replica.WriteAsync(TestCluster.Put("k", $"{i}"), NodeClock.SystemMs + 30_000, ResumeOn.EventLoop);
+            onPump += NodeRuntime.IsEventLoopThread ? 1 : 0;
             await Task.Yield();
         }
 

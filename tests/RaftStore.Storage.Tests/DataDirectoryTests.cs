@@ -43,8 +43,8 @@ public sealed class DataDirectoryTests
         }
 
         using DataDirectory reopened = DataDirectory.Open(disk, Root);
-        Assert.Equal(Identity() with { Founders = reopened.Identity!.Founders }, reopened.Identity);
-        Assert.Equal(Identity().Founders.Voters.ToArray(), reopened.Identity.Founders.Voters.ToArray());
+        Assert.Equal(Identity() with { InitialMembers = reopened.Identity!.InitialMembers }, reopened.Identity);
+        Assert.Equal(Identity().InitialMembers.Voters.ToArray(), reopened.Identity.InitialMembers.Voters.ToArray());
         Assert.Equal("data/n2/wal", reopened.WalPath);
         Assert.Equal("data/n2/snapshots", reopened.SnapshotPath);
     }
@@ -66,10 +66,10 @@ public sealed class DataDirectoryTests
         }
 
         using DataDirectory reopened = DataDirectory.Open(disk, Root);
-        Assert.Equal(joined with { Founders = reopened.Identity!.Founders }, reopened.Identity);
-        Assert.Equal(voters, reopened.Identity.Founders.Voters.ToArray());
-        Assert.Equal([self], reopened.Identity.Founders.Learners.ToArray());
-        Assert.Equal(new NodeId(9), reopened.Identity.Founders.NextId);
+        Assert.Equal(joined with { InitialMembers = reopened.Identity!.InitialMembers }, reopened.Identity);
+        Assert.Equal(voters, reopened.Identity.InitialMembers.Voters.ToArray());
+        Assert.Equal([self], reopened.Identity.InitialMembers.Learners.ToArray());
+        Assert.Equal(new NodeId(9), reopened.Identity.InitialMembers.NextId);
     }
 
     [Fact]

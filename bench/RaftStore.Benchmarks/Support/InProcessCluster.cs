@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Roles;

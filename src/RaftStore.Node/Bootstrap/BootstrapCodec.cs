@@ -1,5 +1,6 @@
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
@@ -8,14 +9,11 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
 public static class BootstrapCodec
 {
-    /// <summary>The longest message, in bytes: more than twice what <see cref="MaxFounders"/> founders with the longest names and addresses take.</summary>
+    /// <summary>The longest message, in bytes: more than twice what <see cref="MaxInitialMembers"/> founders with the longest names and addresses take.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
     /// <summary>Maximum number of founders. More voters would only make a cluster slower.</summary>
-    public const int MaxFounders = 31;
-
-    /// <summary>The longest node name, in characters.</summary>
-    public const int MaxNameLength = 64;
+    public const int MaxInitialMembers = 31;
 
     /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>
     public const int MaxAddressLength = 260;
@@ -33,7 +31,7 @@ public static class BootstrapCodec
             Echo = status.Echo,
             ClusterId = status.Cluster.Value,
             Formed = status.IsFormed,
-            Founders = InitialClusterMember.Of(status.Founders),
+            InitialMembers = InitialClusterMember.Of(status.InitialMembers),
             Met = [.. status.Met],
         });
     }
@@ -63,7 +61,7 @@ public static class BootstrapCodec
             Sequence = (long)message.Sequence,
             Challenge = message.Challenge,
             Echo = message.Echo,
-            Founders = new Configuration(message.Founders
+            InitialMembers = new Configuration(message.InitialMembers
                 .OrderBy(founder => founder.Name, StringComparer.Ordinal)
                 .Select(founder => new Member(new NodeId(++id), founder.Name, founder.PeerAddress, ClientAddress: ""))),
             Cluster = new ClusterId(message.ClusterId),
@@ -95,13 +93,13 @@ public static class BootstrapCodec
             return $"its sequence number {message.Sequence} is too large";
         }
 
-        if (message.Founders.Length is 0 or > MaxFounders || message.Met.Length > MaxFounders)
+        if (message.InitialMembers.Length is 0 or > MaxInitialMembers || message.Met.Length > MaxInitialMembers)
         {
-            return $"it lists {message.Founders.Length} founders, and {message.Met.Length} as met, but only 1 to {MaxFounders} are allowed";
+            return $"it lists {message.InitialMembers.Length} founders, and {message.Met.Length} as met, but only 1 to {MaxInitialMembers} are allowed";
         }
 
-        bool areFoundersSane = message.Founders.All(founder => IsName(founder.Name) && founder.PeerAddress.Length is > 0 and <= MaxAddressLength)
-            && message.Founders.Select(founder => founder.Name).Distinct(StringComparer.Ordinal).Count() == message.Founders.Length;
+        bool areFoundersSane = message.InitialMembers.All(founder => IsName(founder.Name) && founder.PeerAddress.Length is > 0 and <= MaxAddressLength)
+            && message.InitialMembers.Select(founder => founder.Name).Distinct(StringComparer.Ordinal).Count() == message.InitialMembers.Length;
         if (!areFoundersSane || !message.Met.All(IsName))
         {
             return "a name or an address in it is missing, too long or duplicated";
@@ -110,5 +108,5 @@ public static class BootstrapCodec
         return message.Formed && message.ClusterId == 0 ? "it claims to be formed but has no cluster" : null;
     }
 
-    private static bool IsName(string name) => name.Length is > 0 and <= MaxNameLength;
+    private static bool IsName(string name) => name.Length is > 0 and <= HandshakeRules.MaxNameLength;
 }

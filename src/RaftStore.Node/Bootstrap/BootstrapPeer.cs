@@ -61,7 +61,7 @@ internal sealed class BootstrapPeer(Member member)
 
     private static bool SaysSomethingElse(BootstrapStatus before, BootstrapStatus now) =>
         before.Cluster != now.Cluster || before.IsFormed != now.IsFormed || before.Met.Length != now.Met.Length
-        || !InitialCluster.AreEqual(before.Founders, now.Founders);
+        || !InitialCluster.AreEqual(before.InitialMembers, now.InitialMembers);
 
     private static ulong DrawNonZero(Func<ulong> draw)
     {

@@ -84,11 +84,11 @@ public sealed class BootstrapProtocol
         string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _draw);
 
     /// <summary>The answer to a node that is not in this node's list. It shows that node how the lists differ.</summary>
-    public BootstrapStatus AnswerFor(BootstrapStatus status) =>
+    public BootstrapStatus ResponseTo(BootstrapStatus status) =>
         Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
 
     /// <summary>Records why a founder cannot be reached. Only <see cref="Describe"/> uses this.</summary>
-    public void NoteTrouble(string peer, string trouble)
+    public void RecordError(string peer, string trouble)
     {
         if (Find(peer) is { } known)
         {
@@ -154,7 +154,7 @@ public sealed class BootstrapProtocol
         Sequence = ++_sequence,
         Challenge = challenge,
         Echo = echo,
-        Founders = _identity is { State: BootstrapPhase.Formed } ? _identity.Founders : _founders,
+        InitialMembers = _identity is { State: BootstrapPhase.Formed } ? _identity.InitialMembers : _founders,
         Cluster = _identity is { State: BootstrapPhase.Formed } ? _identity.Cluster : ConfirmedCluster,
         IsFormed = _identity is { State: BootstrapPhase.Formed },
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
@@ -163,7 +163,7 @@ public sealed class BootstrapProtocol
     /// <summary>The cluster that this node's disk confirms for its founding list. This stays true while another identity is being written, because a
     /// confirmation only says that its sender was durably forming the cluster at some time.</summary>
     private ClusterId ConfirmedCluster =>
-        _identity is not null && InitialCluster.AreEqual(_identity.Founders, _founders)
+        _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _founders)
             ? _identity.Cluster
             : ClusterId.None;
 
@@ -212,7 +212,7 @@ public sealed class BootstrapProtocol
     {
         foreach (BootstrapPeer other in _others)
         {
-            if (other.Believed is { IsFormed: true } status && status.Founders.FindByName(_name) is not null)
+            if (other.Believed is { IsFormed: true } status && status.InitialMembers.FindByName(_name) is not null)
             {
                 string mine = _identity is null ? "is empty" : $"belongs to cluster {_identity.Cluster}, which was never formed";
                 return $"the data directory of this node {mine}, but the formed cluster {status.Cluster} already has a member named {_name}"
@@ -240,7 +240,7 @@ public sealed class BootstrapProtocol
     }
 
     private bool IsMet(BootstrapPeer other) =>
-        other.Believed is { IsFormed: false } status && InitialCluster.AreEqual(status.Founders, _founders);
+        other.Believed is { IsFormed: false } status && InitialCluster.AreEqual(status.InitialMembers, _founders);
 
     private bool HasMetEverybody(BootstrapStatus status) =>
         _founders.Voters.All(member => string.Equals(member.Name, status.From, StringComparison.Ordinal) || status.Met.Contains(member.Name));

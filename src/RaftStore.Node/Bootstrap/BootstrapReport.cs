@@ -32,7 +32,7 @@ internal static class BootstrapReport
                     + " correct this node's --cluster, or, after a restore, add it there with kvctl member add";
             }
 
-            if (InitialCluster.DescribeDifference(founders, status.Founders, name, other.Member.Name) is { } difference)
+            if (InitialCluster.DescribeDifference(founders, status.InitialMembers, name, other.Member.Name) is { } difference)
             {
                 return $"the lists of founders differ: {difference}; start both with the same --cluster";
             }

@@ -32,7 +32,7 @@ public sealed class BootstrapState
 
         // A formed node answers founders that were away. A forming one continues with the list on its disk.
         bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || search is not null);
-        _founders = hasOwnList ? new Configuration(identity!.Founders.Members) : given;
+        _founders = hasOwnList ? new Configuration(identity!.InitialMembers.Members) : given;
         if (identity is { State: BootstrapPhase.Forming })
         {
             search?.Fix(_founders!);
@@ -40,7 +40,7 @@ public sealed class BootstrapState
     }
 
     /// <summary>The list with which founders are answered; null for none.</summary>
-    public Configuration? Founders
+    public Configuration? InitialMembers
     {
         get
         {
@@ -55,7 +55,7 @@ public sealed class BootstrapState
     /// <param name="asker">The asker's name.</param>
     /// <param name="askersAddress">The asker's peer address as it gives it; may be empty.</param>
     /// <param name="nowMs">The monotonic time.</param>
-    public PeerInfo Introduce(string asker, string askersAddress, long nowMs)
+    public PeerInfo RespondToProbe(string asker, string askersAddress, long nowMs)
     {
         lock (_gate)
         {
@@ -72,45 +72,45 @@ public sealed class BootstrapState
             if (_search is not null && _identity is null)
             {
                 (Configuration? choice, bool isFirm) = _search.Answer(asker, askersAddress, nowMs);
-                return _self with { Stage = NodeStage.Searching, Expect = _search.Expect, Founders = choice, IsFirm = isFirm };
+                return _self with { Stage = NodeStage.Discovering, Expect = _search.Expect, InitialMembers = choice, IsFirm = isFirm };
             }
 
-            return _founders is null ? _self : _self with { Stage = NodeStage.Forming, Founders = _founders, IsFirm = true };
+            return _founders is null ? _self : _self with { Stage = NodeStage.Forming, InitialMembers = _founders, IsFirm = true };
         }
     }
 
     /// <summary>Decides what to do after a step of the search.</summary>
-    public CourseAction Follow(SearchStep step)
+    public BootstrapTransition Handle(DiscoveryStep step)
     {
         lock (_gate)
         {
             switch (step.Action)
             {
-                case SearchAction.Found when _founders is null:
-                    _founders = step.Founders;
-                    return CourseAction.Form;
-                case SearchAction.Release:
-                    return CourseAction.EndFormation;
-                case SearchAction.Join when !_joins:
-                    return CourseAction.Join;
-                case SearchAction.Found or SearchAction.Join or SearchAction.Wait:
-                    return CourseAction.GoOn;
+                case DiscoveryAction.Bootstrap when _founders is null:
+                    _founders = step.InitialMembers;
+                    return BootstrapTransition.Start;
+                case DiscoveryAction.Release:
+                    return BootstrapTransition.Abort;
+                case DiscoveryAction.Join when !_joins:
+                    return BootstrapTransition.Join;
+                case DiscoveryAction.Bootstrap or DiscoveryAction.Join or DiscoveryAction.Wait:
+                    return BootstrapTransition.None;
                 default:
                     throw new InvalidOperationException($"The search asks for the unknown action {step.Action}.");
             }
         }
     }
 
-    /// <summary>Call this once the formation has ended, as <see cref="CourseAction.EndFormation"/> asked, and can write nothing more to disk. Its list is
+    /// <summary>Call this once the formation has ended, as <see cref="BootstrapTransition.Abort"/> asked, and can write nothing more to disk. Its list is
     /// dropped, unless it has reached the disk and so is this node's list forever.</summary>
-    public void FormationEnded()
+    public void BootstrapAborted()
     {
         lock (_gate)
         {
             _founders = null;
             if (_identity is { State: BootstrapPhase.Forming })
             {
-                _search?.Fix(_identity.Founders);
+                _search?.Fix(_identity.InitialMembers);
             }
         }
     }
@@ -121,7 +121,7 @@ public sealed class BootstrapState
         lock (_gate)
         {
             _identity = identity;
-            _search?.Fix(identity.Founders);
+            _search?.Fix(identity.InitialMembers);
         }
     }
 
@@ -137,7 +137,7 @@ public sealed class BootstrapState
     }
 
     /// <summary>Call this once this node is that member.</summary>
-    public void Entered(ClusterId cluster, NodeId id)
+    public void BecameMember(ClusterId cluster, NodeId id)
     {
         lock (_gate)
         {
@@ -147,16 +147,16 @@ public sealed class BootstrapState
 }
 
 /// <summary>What a searching node has to do next.</summary>
-public enum CourseAction
+public enum BootstrapTransition
 {
     /// <summary>Start the next round. A node that is joining may have new addresses to ask.</summary>
-    GoOn,
+    None,
 
-    /// <summary>Start forming the cluster of <see cref="BootstrapState.Founders"/>.</summary>
-    Form,
+    /// <summary>Start forming the cluster of <see cref="BootstrapState.InitialMembers"/>.</summary>
+    Start,
 
-    /// <summary>End the current formation, then call <see cref="BootstrapState.FormationEnded"/>.</summary>
-    EndFormation,
+    /// <summary>End the current formation, then call <see cref="BootstrapState.BootstrapAborted"/>.</summary>
+    Abort,
 
     /// <summary>Ask the cluster to add this node, and call <see cref="BootstrapState.Joining"/>.</summary>
     Join,

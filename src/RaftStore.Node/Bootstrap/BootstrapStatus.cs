@@ -27,9 +27,9 @@ public sealed record BootstrapStatus
     public required ulong Echo { get; init; }
 
     /// <summary>The sender's founding list, or the members of its cluster if <see cref="IsFormed"/>.</summary>
-    public required Configuration Founders { get; init; }
+    public required Configuration InitialMembers { get; init; }
 
-    /// <summary>The cluster that the sender is durably founding with exactly <see cref="Founders"/>; none if there is no such cluster.</summary>
+    /// <summary>The cluster that the sender is durably founding with exactly <see cref="InitialMembers"/>; none if there is no such cluster.</summary>
     public required ClusterId Cluster { get; init; }
 
     /// <summary>True if the sender's cluster is formed.</summary>

@@ -19,7 +19,7 @@ namespace RaftStore.Node.Bootstrap;
 public sealed class PeerDiscovery
 {
     /// <summary>Maximum number of nodes to ask in a round. If a DNS name lists more, it is not a name for founders.</summary>
-    public const int MaxAsked = 64;
+    public const int MaxProbed = 64;
 
     /// <summary>How long a node that DNS no longer lists may be silent before it is forgotten, in milliseconds.</summary>
     public const long ForgottenAfterMs = 60_000;
@@ -63,7 +63,7 @@ public sealed class PeerDiscovery
     {
         lock (_gate)
         {
-            if (asker != _name && peerAddress.Length > 0 && !_known.ContainsKey(asker) && _known.Count < MaxAsked)
+            if (asker != _name && peerAddress.Length > 0 && !_known.ContainsKey(asker) && _known.Count < MaxProbed)
             {
                 _known.Add(asker, new Candidate(peerAddress, nowMs));
             }
@@ -83,7 +83,7 @@ public sealed class PeerDiscovery
 
     /// <summary>The addresses to ask in the next round.</summary>
     /// <param name="shown">The addresses that DNS lists, host:port.</param>
-    public ImmutableArray<string> AddressesToAsk(IEnumerable<string> shown)
+    public ImmutableArray<string> AddressesToProbe(IEnumerable<string> shown)
     {
         lock (_gate)
         {
@@ -96,31 +96,31 @@ public sealed class PeerDiscovery
                 .Concat(_known.Values.Select(candidate => candidate.Address))
                 .Where(address => address != _peerAddress)
                 .Distinct(StringComparer.Ordinal)
-                .Take(MaxAsked)];
+                .Take(MaxProbed)];
         }
     }
 
     /// <summary>Decides what to do after a round.</summary>
-    /// <param name="answers">The result for each address from <see cref="AddressesToAsk"/>.</param>
+    /// <param name="answers">The result for each address from <see cref="AddressesToProbe"/>.</param>
     /// <param name="shown">The addresses that DNS lists, host:port.</param>
     /// <param name="trouble">Why DNS lists nobody; empty if it answered.</param>
     /// <param name="nowMs">The monotonic time.</param>
-    public SearchStep Conclude(IReadOnlyList<SearchAnswer> answers, IReadOnlyCollection<string> shown, string trouble, long nowMs)
+    public DiscoveryStep CompleteRound(IReadOnlyList<ProbeResult> answers, IReadOnlyCollection<string> shown, string trouble, long nowMs)
     {
         lock (_gate)
         {
             PeerInfo[] others = [.. answers
-                .Where(answer => answer.Node is { } node && node.Life != _life)
+                .Where(answer => answer.Node is { } node && node.Incarnation != _life)
                 .Select(answer => answer.Node!)
-                .DistinctBy(node => (node.Name, node.Life))];
+                .DistinctBy(node => (node.Name, node.Incarnation))];
             Learn(answers, shown, nowMs);
             return ConcludeFormed(others, nowMs) ?? ConcludeChoice(others, answers, trouble);
         }
     }
 
-    private void Learn(IReadOnlyList<SearchAnswer> answers, IReadOnlyCollection<string> shown, long nowMs)
+    private void Learn(IReadOnlyList<ProbeResult> answers, IReadOnlyCollection<string> shown, long nowMs)
     {
-        foreach (SearchAnswer answer in answers)
+        foreach (ProbeResult answer in answers)
         {
             if (answer.Node is not { } node || node.Name == _name)
             {
@@ -131,7 +131,7 @@ public sealed class PeerDiscovery
             {
                 _known.Remove(node.Name);
             }
-            else if (_known.Count < MaxAsked || _known.ContainsKey(node.Name))
+            else if (_known.Count < MaxProbed || _known.ContainsKey(node.Name))
             {
                 _known[node.Name] = new Candidate(node.PeerAddress.Length > 0 ? node.PeerAddress : answer.Address, nowMs) { Node = node, IsAsked = true };
             }
@@ -146,7 +146,7 @@ public sealed class PeerDiscovery
         }
     }
 
-    private SearchStep? ConcludeFormed(PeerInfo[] others, long nowMs)
+    private DiscoveryStep? ConcludeFormed(PeerInfo[] others, long nowMs)
     {
         PeerInfo[] formed = [.. others.Where(node => node.Stage == NodeStage.Formed)];
         bool isOurs = _isFirm && Array.TrueForAll(formed, node => _choice!.FindByName(node.Name) is not null);
@@ -176,11 +176,11 @@ public sealed class PeerDiscovery
         // For good, because the cluster may add this node at any moment from now on.
         _joins = true;
         _choice = null;
-        return new SearchStep(SearchAction.Join, $"cluster {formed[0].Cluster} is formed; asking it to add this node", null,
+        return new DiscoveryStep(DiscoveryAction.Join, $"cluster {formed[0].Cluster} is formed; asking it to add this node", null,
             [.. formed.Select(node => node.ClientAddress).Where(url => url.Length > 0).Order(StringComparer.Ordinal)]);
     }
 
-    private SearchStep ConcludeChoice(PeerInfo[] others, IReadOnlyList<SearchAnswer> answers, string trouble)
+    private DiscoveryStep ConcludeChoice(PeerInfo[] others, IReadOnlyList<ProbeResult> answers, string trouble)
     {
         if (_isFirm)
         {
@@ -210,14 +210,14 @@ public sealed class PeerDiscovery
             return Wait(DescribeFound(trouble));
         }
 
-        SearchAnswer? silent = answers.FirstOrDefault(answer => answer.Node is null or { Stage: NodeStage.Unknown });
+        ProbeResult? silent = answers.FirstOrDefault(answer => answer.Node is null or { Stage: NodeStage.Unknown });
         if (silent is not null)
         {
             return Wait($"{DescribeFound("")}; {silent.Address} does not answer ({silent.Trouble.TrimEnd('.')}). Every node that DNS lists must answer "
                 + $"before a cluster is founded");
         }
 
-        PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node) && (node.Founders is null || !InitialCluster.AreEqual(node.Founders, choice)));
+        PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node) && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice)));
         if (isNew || dissenter is not null || _known.Values.Any(candidate => !candidate.IsAsked))
         {
             return Wait($"{DescribeFound("")}; waiting for {dissenter?.Name ?? "all"} to agree");
@@ -230,38 +230,38 @@ public sealed class PeerDiscovery
 
         _isFirm = true;
         _dissentingRounds = 0;
-        return new SearchStep(SearchAction.Found, DescribeFound(""), choice);
+        return new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), choice);
     }
 
-    private SearchStep ConcludeFirm(PeerInfo[] others)
+    private DiscoveryStep ConcludeFirm(PeerInfo[] others)
     {
         bool agrees = _choice!.Voters.All(founder => founder.Name == _name
             || others.Any(node => node.Name == founder.Name
-                && (node.Stage == NodeStage.Formed || (node.Founders is { } choice && InitialCluster.AreEqual(choice, _choice)))));
+                && (node.Stage == NodeStage.Formed || (node.InitialMembers is { } choice && InitialCluster.AreEqual(choice, _choice)))));
         _dissentingRounds = agrees ? 0 : _dissentingRounds + 1;
-        return _isFixed || _dissentingRounds < MaxDissentingRounds ? new SearchStep(SearchAction.Found, DescribeFound(""), _choice) : Release();
+        return _isFixed || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
     }
 
     /// <summary>The node is no longer firm. It keeps its choice for now, which may change only when the formation has ended.</summary>
-    private SearchStep Release()
+    private DiscoveryStep Release()
     {
         _isFirm = false;
         _dissentingRounds = 0;
-        return new SearchStep(SearchAction.Release, "a founder has a different list, or no longer answers; starting again", null);
+        return new DiscoveryStep(DiscoveryAction.Release, "a founder has a different list, or no longer answers; starting again", null);
     }
 
     private string? DescribeConflict(PeerInfo[] others)
     {
         foreach (PeerInfo node in others)
         {
-            if (node.Name == _name || others.Any(other => other.Name == node.Name && other.Life != node.Life))
+            if (node.Name == _name || others.Any(other => other.Name == node.Name && other.Incarnation != node.Incarnation))
             {
                 string where = string.Join(" and ",
                     others.Where(other => other.Name == node.Name).Select(other => other.PeerAddress).Concat(node.Name == _name ? [_peerAddress] : []));
                 return $"two nodes call themselves {node.Name}, at {where}: give every node its own --name";
             }
 
-            if (node.Stage == NodeStage.Searching && node.Expect > 0 && node.Expect != _expect)
+            if (node.Stage == NodeStage.Discovering && node.Expect > 0 && node.Expect != _expect)
             {
                 return $"{node.Name} ({node.PeerAddress}) expects {node.Expect} founders, but this node expects {_expect}: "
                     + $"give all nodes the same --bootstrap-expect";
@@ -274,8 +274,8 @@ public sealed class PeerDiscovery
     private Configuration? Choose(PeerInfo[] others)
     {
         Configuration? firm = others
-            .Where(node => node.Founders is not null && (node.IsFirm || node.Stage == NodeStage.Forming))
-            .Select(node => node.Founders!)
+            .Where(node => node.InitialMembers is not null && (node.IsFirm || node.Stage == NodeStage.Forming))
+            .Select(node => node.InitialMembers!)
             .MinBy(founders => string.Join(',', founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}")), StringComparer.Ordinal);
         if (firm is not null)
         {
@@ -297,9 +297,9 @@ public sealed class PeerDiscovery
         return $"found {names.Length} of {_expect}: {string.Join(", ", names)}{(trouble.Length > 0 ? $"; {trouble}" : "")}";
     }
 
-    private static bool IsCandidate(PeerInfo node) => node.Stage == NodeStage.Forming || (node.Stage == NodeStage.Searching && node.Expect > 0);
+    private static bool IsCandidate(PeerInfo node) => node.Stage == NodeStage.Forming || (node.Stage == NodeStage.Discovering && node.Expect > 0);
 
-    private static SearchStep Wait(string detail) => new(SearchAction.Wait, detail, null);
+    private static DiscoveryStep Wait(string detail) => new(DiscoveryAction.Wait, detail, null);
 
     /// <summary>A node that this one has met, or that has asked it.</summary>
     private sealed class Candidate(string address, long heardMs)
@@ -323,27 +323,27 @@ public sealed class PeerDiscovery
 /// <param name="Address">The address, host:port.</param>
 /// <param name="Node">The node that answered, or null.</param>
 /// <param name="Trouble">Why nobody answered; otherwise empty.</param>
-public sealed record SearchAnswer(string Address, PeerInfo? Node, string Trouble);
+public sealed record ProbeResult(string Address, PeerInfo? Node, string Trouble);
 
 /// <summary>The next step of a node that searches.</summary>
-public enum SearchAction
+public enum DiscoveryAction
 {
     /// <summary>Start the next round.</summary>
     Wait,
 
-    /// <summary>Form the cluster of <see cref="SearchStep.Founders"/>, or continue doing so.</summary>
-    Found,
+    /// <summary>Form the cluster of <see cref="DiscoveryStep.InitialMembers"/>, or continue doing so.</summary>
+    Bootstrap,
 
     /// <summary>End the current formation. If it has reached the disk, call <see cref="PeerDiscovery.Fix"/>.</summary>
     Release,
 
-    /// <summary>Ask the cluster at <see cref="SearchStep.Clients"/> to add this node.</summary>
+    /// <summary>Ask the cluster at <see cref="DiscoveryStep.Clients"/> to add this node.</summary>
     Join,
 }
 
 /// <summary>The result of a round.</summary>
 /// <param name="Action">The next step.</param>
 /// <param name="Detail">The state of the search in one sentence.</param>
-/// <param name="Founders">Set for <see cref="SearchAction.Found"/>.</param>
-/// <param name="Clients">Set for <see cref="SearchAction.Join"/>: URLs of members.</param>
-public sealed record SearchStep(SearchAction Action, string Detail, Configuration? Founders, ImmutableArray<string> Clients = default);
+/// <param name="InitialMembers">Set for <see cref="DiscoveryAction.Bootstrap"/>.</param>
+/// <param name="Clients">Set for <see cref="DiscoveryAction.Join"/>: URLs of members.</param>
+public sealed record DiscoveryStep(DiscoveryAction Action, string Detail, Configuration? InitialMembers, ImmutableArray<string> Clients = default);

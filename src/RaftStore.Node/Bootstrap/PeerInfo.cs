@@ -3,25 +3,6 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The stages of a node on its way into a cluster.</summary>
-public enum NodeStage
-{
-    /// <summary>It does not say, or this version does not know the stage.</summary>
-    Unknown,
-
-    /// <summary>Its directory is empty, and it is waiting to join a cluster.</summary>
-    Joining,
-
-    /// <summary>Its directory is empty, and it is looking for other founders or for a cluster to join.</summary>
-    Searching,
-
-    /// <summary>It is founding a cluster with a fixed list of founders, which may already be durable.</summary>
-    Forming,
-
-    /// <summary>It belongs to a formed cluster.</summary>
-    Formed,
-}
-
 /// <summary>How a node introduces itself to one that asks on its peer port.</summary>
 public sealed record PeerInfo
 {
@@ -32,7 +13,7 @@ public sealed record PeerInfo
     public required NodeStage Stage { get; init; }
 
     /// <summary>A random number for each start of its process.</summary>
-    public required ulong Life { get; init; }
+    public required ulong Incarnation { get; init; }
 
     /// <summary>Its cluster; none until it is formed.</summary>
     public ClusterId Cluster { get; init; }
@@ -53,14 +34,14 @@ public sealed record PeerInfo
     public int Expect { get; init; }
 
     /// <summary>Its choice: the list of founders that it supports; null if it knows too few nodes.</summary>
-    public Configuration? Founders { get; init; }
+    public Configuration? InitialMembers { get; init; }
 
-    /// <summary>True if it keeps <see cref="Founders"/> until the others disagree.</summary>
+    /// <summary>True if it keeps <see cref="InitialMembers"/> until the others disagree.</summary>
     public bool IsFirm { get; init; }
 
     /// <summary>IP addresses of its machine in the family on which it does not listen. DNS may list them, but nobody answers there.</summary>
     public IReadOnlyList<string> UnservedAddresses { get; init; } = [];
 
     /// <summary>True if its cluster has a learner for the node that asks: an operator has added that node, or a replacement for it.</summary>
-    public bool ExpectsAsker { get; init; }
+    public bool ExpectsSender { get; init; }
 }

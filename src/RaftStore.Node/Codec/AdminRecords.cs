@@ -1,5 +1,4 @@
-using RaftStore.Node.Membership;
-using RaftStore.Node.Wire;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
@@ -13,9 +12,9 @@ internal static class AdminRecords
 
     private const int MaxNameLength = 63;
 
-    public static AdminRequest ToRecord(AdminCall question)
+    public static AdminRequestRecord ToRecord(AdminRequest question)
     {
-        AdminRequest record = new()
+        AdminRequestRecord record = new()
         {
             RequestId = question.Id,
             TimeoutMs = (uint)Math.Clamp(question.TimeoutMs, 0, uint.MaxValue),
@@ -33,7 +32,7 @@ internal static class AdminRecords
         };
     }
 
-    public static AdminResponse ToRecord(AdminReply answer) => new()
+    public static AdminResponseRecord ToRecord(AdminResponse answer) => new()
     {
         RequestId = answer.Id,
         Result = answer.Outcome is { } outcome ? (uint)outcome.Result : NotLeader,
@@ -42,26 +41,26 @@ internal static class AdminRecords
     };
 
     /// <summary>Returns null if the bytes are malformed.</summary>
-    public static AdminCall? FromRequest(Envelope envelope, ReadOnlyMemory<byte> bytes)
-        => ProtobufMessages.TryParse<AdminRequest>(bytes.Span) is { } record && ActionOf(record) is { } action
-            ? new AdminCall(envelope.From, envelope.To, envelope.Term, record.RequestId, record.TimeoutMs, record.IsRepeated, action)
+    public static AdminRequest? FromRequest(Envelope envelope, ReadOnlyMemory<byte> bytes)
+        => ProtobufMessages.TryParse<AdminRequestRecord>(bytes.Span) is { } record && ActionOf(record) is { } action
+            ? new AdminRequest(envelope.From, envelope.To, envelope.Term, record.RequestId, record.TimeoutMs, record.IsRepeated, action)
             : null;
 
     /// <summary>Returns null if the bytes are malformed.</summary>
-    public static AdminReply? FromResponse(Envelope envelope, ReadOnlyMemory<byte> bytes)
+    public static AdminResponse? FromResponse(Envelope envelope, ReadOnlyMemory<byte> bytes)
     {
-        if (ProtobufMessages.TryParse<AdminResponse>(bytes.Span) is not { } record)
+        if (ProtobufMessages.TryParse<AdminResponseRecord>(bytes.Span) is not { } record)
         {
             return null;
         }
 
         if (record.Result == NotLeader)
         {
-            return new AdminReply(envelope.From, envelope.To, envelope.Term, record.RequestId, Outcome: null);
+            return new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId, Outcome: null);
         }
 
         return record.Result <= (uint)AdminResult.MajorityDiffers && TryRead(record.Repair, out RepairStatus repair)
-            ? new AdminReply(envelope.From, envelope.To, envelope.Term, record.RequestId,
+            ? new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId,
                 new AdminOutcome((AdminResult)record.Result, new NodeId(record.Member), repair))
             : null;
     }
@@ -108,7 +107,7 @@ internal static class AdminRecords
         Name = update.Name,
     };
 
-    private static AdminAction? ActionOf(AdminRequest record) => record switch
+    private static AdminAction? ActionOf(AdminRequestRecord record) => record switch
     {
         { Add: { } add } when IsSound(add) => new ChangeMembership(new AddLearner(
             add.Name,

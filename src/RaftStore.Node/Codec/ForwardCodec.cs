@@ -1,5 +1,5 @@
 using RaftStore.Kv;
-using RaftStore.Node.Forwarding;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft.Log;
 
@@ -43,9 +43,9 @@ internal static class ForwardCodec
     }
 
     /// <summary>Encodes a question.</summary>
-    public static PeerFrame Encode(Envelope envelope, ForwardQuestion question)
+    public static PeerFrame Encode(Envelope envelope, ForwardQuery question)
     {
-        FrameWriter writer = new(FrameKind.ForwardQuestion, envelope, sizeof(uint) + (question.Ids.Count * sizeof(ulong)));
+        FrameWriter writer = new(FrameKind.ForwardQuery, envelope, sizeof(uint) + (question.Ids.Count * sizeof(ulong)));
         writer.UInt32((uint)question.Ids.Count);
         foreach (ulong id in question.Ids)
         {
@@ -56,7 +56,7 @@ internal static class ForwardCodec
     }
 
     /// <summary>Encodes results.</summary>
-    /// <param name="kind"><see cref="FrameKind.ForwardRecall"/> if they are sent again.</param>
+    /// <param name="kind"><see cref="FrameKind.ForwardQueryResponse"/> if they are sent again.</param>
     /// <param name="appliedIndex">See <see cref="ForwardResponse.AppliedIndex"/>.</param>
     public static PeerFrame Encode(
         Envelope envelope, ReadOnlySpan<ForwardedResult> results, FrameKind kind = FrameKind.ForwardResponse, long appliedIndex = 0)
@@ -146,10 +146,10 @@ internal static class ForwardCodec
     }
 
     /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>
-    public static ForwardQuestion? DecodeQuestion(Envelope envelope, ref FrameReader reader)
+    public static ForwardQuery? DecodeQuestion(Envelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
-        if (count is 0 or > ForwardQuestion.MaxIds || count * sizeof(ulong) != (uint)reader.Remaining)
+        if (count is 0 or > ForwardQuery.MaxIds || count * sizeof(ulong) != (uint)reader.Remaining)
         {
             return null;
         }
@@ -160,6 +160,6 @@ internal static class ForwardCodec
             ids[i] = reader.UInt64();
         }
 
-        return new ForwardQuestion(envelope.From, envelope.To, envelope.Term, ids);
+        return new ForwardQuery(envelope.From, envelope.To, envelope.Term, ids);
     }
 }

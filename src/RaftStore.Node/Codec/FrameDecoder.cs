@@ -1,9 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using RaftStore.Kv;
-using RaftStore.Node.Cluster;
-using RaftStore.Node.Corruption;
-using RaftStore.Node.Wire;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
@@ -101,8 +99,8 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             FrameKind.InstallSnapshotResponse => new InstallSnapshotResponse(from, to, term, reader.Entry(), reader.Number()) { IsChecking = reader.Bool() },
             FrameKind.TimeoutNow => new TimeoutNow(from, to, term),
             FrameKind.ForwardRequest => ForwardCodec.DecodeRequest(envelope, ref reader),
-            FrameKind.ForwardResponse or FrameKind.ForwardRecall => ForwardCodec.DecodeResponse(envelope, ref reader),
-            FrameKind.ForwardQuestion => ForwardCodec.DecodeQuestion(envelope, ref reader),
+            FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
+            FrameKind.ForwardQuery => ForwardCodec.DecodeQuestion(envelope, ref reader),
             FrameKind.StateHash => StateHashCodec.Decode(envelope, ref reader),
             FrameKind.StateRequest => new StateRequest(from, to, term, reader.Number()),
             FrameKind.ClusterStatusRequest => DecodeQuestion(envelope, ref reader),
@@ -165,24 +163,24 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
         return batches.MoveToImmutable();
     }
 
-    private static ClusterStatusCall? DecodeQuestion(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusRequest? DecodeQuestion(Envelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
-        return ProtobufMessages.TryParse<ClusterStatusRequest>(bytes.Span) is { } record
-            ? new ClusterStatusCall(envelope.From, envelope.To, envelope.Term, record.RequestId)
+        return ProtobufMessages.TryParse<ClusterStatusRequestRecord>(bytes.Span) is { } record
+            ? new ClusterStatusRequest(envelope.From, envelope.To, envelope.Term, record.RequestId)
             : null;
     }
 
-    private static ClusterStatusReply? DecodeAnswer(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusResponse? DecodeAnswer(Envelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
-        if (!ProtobufMessages.HasAtMost(ConfigurationCodec.MaxMembers, ClusterStatusResponse.MembersField, bytes.Span)
-            || ProtobufMessages.TryParse<ClusterStatusResponse>(bytes.Span) is not { } record)
+        if (!ProtobufMessages.HasAtMost(ConfigurationCodec.MaxMembers, ClusterStatusResponseRecord.MembersField, bytes.Span)
+            || ProtobufMessages.TryParse<ClusterStatusResponseRecord>(bytes.Span) is not { } record)
         {
             return null;
         }
 
-        ClusterStatusReply response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
+        ClusterStatusResponse response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
         {
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,

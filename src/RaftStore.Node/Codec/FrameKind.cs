@@ -18,8 +18,8 @@ internal enum FrameKind : byte
     TimeoutNow = 13,
     ForwardRequest = 32,
     ForwardResponse = 33,
-    ForwardQuestion = 34,
-    ForwardRecall = 35,
+    ForwardQuery = 34,
+    ForwardQueryResponse = 35,
     ClusterStatusRequest = 48,
     ClusterStatusResponse = 49,
     AdminRequest = 50,
@@ -34,11 +34,11 @@ internal static class FrameKinds
     /// <summary>The channel for a kind; null if this version does not know the kind.</summary>
     public static PeerChannel? ChannelOf(FrameKind kind) => kind switch
     {
-        FrameKind.AppendEntries or FrameKind.ForwardRequest or FrameKind.ForwardResponse or FrameKind.ForwardQuestion => PeerChannel.Bulk,
+        FrameKind.AppendEntries or FrameKind.ForwardRequest or FrameKind.ForwardResponse or FrameKind.ForwardQuery => PeerChannel.Bulk,
         FrameKind.InstallSnapshot => PeerChannel.Snapshot,
         >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
         FrameKind.ClusterStatusRequest or FrameKind.ClusterStatusResponse or FrameKind.AdminRequest or FrameKind.AdminResponse or FrameKind.StateHash
-            or FrameKind.StateRequest or FrameKind.ForwardRecall => PeerChannel.Control,
+            or FrameKind.StateRequest or FrameKind.ForwardQueryResponse => PeerChannel.Control,
         _ => null,
     };
 }

@@ -1,8 +1,4 @@
-using RaftStore.Node.Cluster;
-using RaftStore.Node.Corruption;
-using RaftStore.Node.Forwarding;
-using RaftStore.Node.Membership;
-using RaftStore.Node.Wire;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
@@ -16,7 +12,7 @@ internal static class MessageEncoder
     public static PeerFrame Encode(ClusterId cluster, Message message, out PeerChannel channel, GroupId group = default)
     {
         Envelope envelope = new(cluster, message.From, message.To, message.Term) { Group = group };
-        channel = message is AppendEntries or ForwardQuestion ? PeerChannel.Bulk : PeerChannel.Control;
+        channel = message is AppendEntries or ForwardQuery ? PeerChannel.Bulk : PeerChannel.Control;
         return message switch
         {
             AppendEntries append => Encode(envelope, append),
@@ -31,11 +27,11 @@ internal static class MessageEncoder
             VoteResponse response => EncodeVote(FrameKind.VoteResponse, envelope, response.VoteGranted),
             InstallSnapshotResponse response => Encode(envelope, response),
             TimeoutNow => new FrameWriter(FrameKind.TimeoutNow, envelope, 0).Finish(),
-            ClusterStatusCall question => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequest { RequestId = question.Id }),
-            ClusterStatusReply answer => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(answer)),
-            AdminCall question => EncodeRecord(FrameKind.AdminRequest, envelope, AdminRecords.ToRecord(question)),
-            AdminReply answer => EncodeRecord(FrameKind.AdminResponse, envelope, AdminRecords.ToRecord(answer)),
-            ForwardQuestion question => ForwardCodec.Encode(envelope, question),
+            ClusterStatusRequest question => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequestRecord { RequestId = question.Id }),
+            ClusterStatusResponse answer => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(answer)),
+            AdminRequest question => EncodeRecord(FrameKind.AdminRequest, envelope, AdminRecords.ToRecord(question)),
+            AdminResponse answer => EncodeRecord(FrameKind.AdminResponse, envelope, AdminRecords.ToRecord(answer)),
+            ForwardQuery question => ForwardCodec.Encode(envelope, question),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
             StateRequest request => Encode(envelope, request),
             _ => throw new NotSupportedException($"Unknown message {message.GetType().Name}."),
@@ -146,7 +142,7 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static ClusterStatusResponse ToRecord(ClusterStatusReply answer) => new()
+    private static ClusterStatusResponseRecord ToRecord(ClusterStatusResponse answer) => new()
     {
         RequestId = answer.Id,
         MaxRulesVersion = (int)answer.MaxRulesVersion,

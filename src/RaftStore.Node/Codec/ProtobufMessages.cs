@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using ProtoBuf;
-using RaftStore.Node.Wire;
 
 namespace RaftStore.Node.Codec;
 

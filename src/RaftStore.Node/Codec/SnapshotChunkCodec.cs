@@ -1,4 +1,4 @@
-using RaftStore.Node.Wire;
+using RaftStore.Node.Messages;
 using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;

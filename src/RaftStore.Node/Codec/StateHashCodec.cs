@@ -1,6 +1,6 @@
 using System.Globalization;
 using RaftStore.Kv;
-using RaftStore.Node.Corruption;
+using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using RaftStore.Node.Wire;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;

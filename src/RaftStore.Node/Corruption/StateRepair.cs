@@ -1,4 +1,5 @@
 using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
@@ -12,7 +13,7 @@ namespace RaftStore.Node.Corruption;
 /// <remarks>
 /// Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that entry or a later one can then replace the state,
 /// and the entries that were held back follow. The log, term and vote are never touched, so this node keeps acknowledging and voting. The leader's
-/// answer is a snapshot, sent in many messages over a long time. Therefore the request is not one of <see cref="Calls.PeerRpc"/>, which expect
+/// answer is a snapshot, sent in many messages over a long time. Therefore the request is not one of <see cref="PeerRpc"/>, which expect
 /// one answer by a deadline. It is repeated if the leader changes or no chunk arrives for a while. The mark is removed last, once the leader's
 /// snapshot is durable and in use. A crash at any point leaves either the mark or a repaired state.
 /// </remarks>
@@ -28,9 +29,9 @@ internal sealed class StateRepair : LoopComponent
     private const long MarkAgainMs = 1000;
 
     private readonly LoopContext _context;
-    private readonly StateComparison _comparison;
+    private readonly CorruptionChecker _comparison;
     private readonly SnapshotScheduler _scheduler;
-    private readonly SnapshotInstallation _installation;
+    private readonly SnapshotInstaller _installation;
     private readonly SnapshotWorker _worker;
     private RepairStatus _status;
     private bool _isWanted;
@@ -45,8 +46,8 @@ internal sealed class StateRepair : LoopComponent
     /// <summary>Resumes a quarantine that an earlier run of the node left behind, if any.</summary>
     public StateRepair(
         LoopContext context,
-        StateComparison comparison,
-        (SnapshotScheduler Scheduler, SnapshotInstallation Installation) snapshots,
+        CorruptionChecker comparison,
+        (SnapshotScheduler Scheduler, SnapshotInstaller Installation) snapshots,
         SnapshotWorker worker,
         QuarantineInfo? mark)
     {
@@ -107,7 +108,7 @@ internal sealed class StateRepair : LoopComponent
         return AdminResult.Repairing;
     }
 
-    public override void Listen(InputRoutes inputs)
+    public override void Listen(InputRouter inputs)
     {
         inputs.Add<InstallSnapshot>(Take);
         inputs.Add<ReceiveProgress>(Take);

@@ -1,4 +1,4 @@
-using RaftStore.Node.Forwarding;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
@@ -12,7 +12,7 @@ internal sealed class InputQueue(NodeOptions options)
     public const long MaxFrameBytes = 64L << 20;
 
     /// <summary>Maximum number of questions about the cluster that may wait.</summary>
-    public const int MaxInquiries = 256;
+    public const int MaxControlRequests = 256;
 
     // A plain object rather than a Lock: the pump waits on it.
     private readonly object _gate = new();
@@ -98,7 +98,7 @@ internal sealed class InputQueue(NodeOptions options)
             }
 
             _frameBytes += frameBytes;
-            Add(new ForwardArrival(request, Admit(request.Commands.Count, request.CommandBytes)));
+            Add(new ForwardInput(request, Admit(request.Commands.Count, request.CommandBytes)));
             return true;
         }
     }
@@ -130,13 +130,13 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Adds a question, unless too many are waiting or the node has stopped.</summary>
-    public bool TryAdd(ClusterInquiry inquiry) => TryAddQuestion(inquiry);
+    public bool TryAdd(DescribeClusterInput inquiry) => TryAddQuestion(inquiry);
 
-    /// <inheritdoc cref="TryAdd(ClusterInquiry)"/>
-    public bool TryAdd(AdminInquiry inquiry) => TryAddQuestion(inquiry);
+    /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
+    public bool TryAdd(AdminInput inquiry) => TryAddQuestion(inquiry);
 
-    /// <inheritdoc cref="TryAdd(ClusterInquiry)"/>
-    public bool TryAdd(StateCapture capture) => TryAddQuestion(capture);
+    /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
+    public bool TryAdd(CaptureInput capture) => TryAddQuestion(capture);
 
     /// <summary>Returns everything that arrived since the last call; valid until the next. Pump thread.</summary>
     public ReadOnlySpan<object> TakeAll()
@@ -207,7 +207,7 @@ internal sealed class InputQueue(NodeOptions options)
     {
         lock (_gate)
         {
-            if (_isStopped || _inquiries == MaxInquiries)
+            if (_isStopped || _inquiries == MaxControlRequests)
             {
                 return false;
             }
@@ -256,5 +256,5 @@ internal sealed class InputQueue(NodeOptions options)
 /// <param name="Waiters">Callers with unfinished requests.</param>
 /// <param name="HeldBytes">Bytes of their commands.</param>
 /// <param name="FrameBytes">Bytes of waiting frames.</param>
-/// <param name="Inquiries">Waiting questions.</param>
-internal readonly record struct InputLoad(int Waiters, long HeldBytes, long FrameBytes, int Inquiries);
+/// <param name="ControlRequests">Waiting questions.</param>
+internal readonly record struct InputLoad(int Waiters, long HeldBytes, long FrameBytes, int ControlRequests);

@@ -1,12 +1,11 @@
-using RaftStore.Node.Forwarding;
-using RaftStore.Node.Membership;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Loop;
 
 /// <summary>Writes from another member, and the reason if they must be refused.</summary>
-internal sealed record ForwardArrival(ForwardRequest Request, RefusalReason Refusal);
+internal sealed record ForwardInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>
 internal sealed record LogFinished(LogCompletion Completion);
@@ -18,10 +17,10 @@ internal sealed record PeerChange(NodeId Peer, PeerChannel Channel, bool IsConne
 internal sealed record MemoryReport(bool IsLow);
 
 /// <summary>A caller wants the current state, to write it somewhere.</summary>
-internal sealed record StateCapture(TaskCompletionSource<CapturedState?> Answer);
+internal sealed record CaptureInput(TaskCompletionSource<CapturedState?> Answer);
 
 /// <summary>A caller asks about the cluster.</summary>
-internal sealed record ClusterInquiry(TaskCompletionSource<ClusterView> Answer, long DeadlineMs);
+internal sealed record DescribeClusterInput(TaskCompletionSource<ClusterView> Answer, long DeadlineMs);
 
 /// <summary>A caller wants to change something about the cluster.</summary>
-internal sealed record AdminInquiry(AdminAction Action, TaskCompletionSource<AdminOutcome> Answer, long DeadlineMs);
+internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Answer, long DeadlineMs);

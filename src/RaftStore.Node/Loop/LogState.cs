@@ -59,7 +59,7 @@ internal sealed class LogState
     public long UnderWayBytes => _underWayBytes;
 
     /// <summary>The durations of the last writes.</summary>
-    public SyncTimes SyncTimes { get; } = new();
+    public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
     /// <summary>True while the log's thread is making space, so that entries that do not fit can wait for it.</summary>
     public bool IsPreallocating { get; private set; }
@@ -121,7 +121,7 @@ internal sealed class LogState
         if (completion.SyncMicroseconds > 0)
         {
             // 0 if nothing was written and only the free space has changed.
-            SyncTimes.Add(completion.SyncMicroseconds);
+            SyncLatencyWindow.Add(completion.SyncMicroseconds);
         }
 
         Reserved(completion.ReservedBytes, completion.IsPreallocating);

@@ -1,3 +1,5 @@
+using RaftStore.Node.Runtime;
+
 namespace RaftStore.Node.Loop;
 
 /// <summary>One job of the pump, with its own file and a row in <see cref="LoopComponents"/>. It overrides the methods that it needs. A pass calls them in the order
@@ -5,7 +7,7 @@ namespace RaftStore.Node.Loop;
 internal abstract class LoopComponent
 {
     /// <summary>Registers the inputs that this part handles. Called once.</summary>
-    public virtual void Listen(InputRoutes inputs)
+    public virtual void Listen(InputRouter inputs)
     {
     }
 

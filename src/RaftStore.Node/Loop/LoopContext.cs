@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Node.Corruption;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
@@ -23,9 +22,9 @@ internal sealed class LoopContext
 
     public required TimerWheel Deadlines { get; init; }
 
-    public required UniqueIds Ids { get; init; }
+    public required RequestIdGenerator Ids { get; init; }
 
-    public required Tallies Tallies { get; init; }
+    public required Counters Counters { get; init; }
 
     /// <summary>The progress of every snapshot that this leader is sending.</summary>
     public Dictionary<NodeId, SnapshotTransfer> SnapshotTransfers { get; } = [];

@@ -7,7 +7,7 @@ using RaftStore.Raft.Protocol;
 namespace RaftStore.Node.Loop;
 
 /// <summary>Sends messages to the other members. Pump thread.</summary>
-internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Tallies tallies)
+internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Counters counters)
 {
     /// <summary>Sends a message.</summary>
     /// <returns>False if it certainly did not leave.</returns>
@@ -23,11 +23,11 @@ internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport tr
     {
         if (transport.Send(to, channel, frame))
         {
-            tallies.FramesSent++;
+            counters.FramesSent++;
             return true;
         }
 
-        tallies.FramesDropped++;
+        counters.FramesDropped++;
         return false;
     }
 

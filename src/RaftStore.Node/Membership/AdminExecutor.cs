@@ -1,6 +1,6 @@
-using RaftStore.Node.Calls;
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
@@ -17,7 +17,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
     private readonly List<AdminTask> _tasks = [];
     private readonly long _termAtStart = context.Core.Term;
 
-    public override void Listen(InputRoutes inputs) => inputs.Add<AdminCall>(Take);
+    public override void Listen(InputRouter inputs) => inputs.Add<AdminRequest>(Take);
 
     /// <summary>True if this node is responsible for the action now.</summary>
     public bool IsForThisNode(AdminAction action) => action is RepairState repairing ? repairing.Member == context.Self : context.IsLeader;
@@ -78,7 +78,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
 
     /// <summary>Handles another member's question. It must be for this node, or for the leader of exactly that term, because the asking node may ask
     /// another leader in a later one.</summary>
-    private void Take(AdminCall question)
+    private void Take(AdminRequest question)
     {
         if (!calls.TryTakeUp(question))
         {
@@ -102,8 +102,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
         Begin(question.Action, question.IsRepeated, context.NowMs + question.TimeoutMs, outcome => Answer(question, outcome));
     }
 
-    private void Answer(AdminCall question, AdminOutcome? outcome)
-        => calls.Answer(new AdminReply(context.Self, question.From, context.Core.Term, question.Id, outcome), keeps: outcome is not null);
+    private void Answer(AdminRequest question, AdminOutcome? outcome)
+        => calls.Answer(new AdminResponse(context.Self, question.From, context.Core.Term, question.Id, outcome), keeps: outcome is not null);
 
     private AdminOutcome Unfinished(AdminTask task) => task.Stage switch
     {
@@ -233,10 +233,10 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
         RaftNode core = context.Core;
         if (core.Term != task.Term)
         {
-            return core.Leader.IsNone ? null : new AdminOutcome(core.Leader == task.Member ? AdminResult.Done : AdminResult.NotTakenOver, core.Leader);
+            return core.Leader.IsNone ? null : new AdminOutcome(core.Leader == task.Member ? AdminResult.Done : AdminResult.TransferFailed, core.Leader);
         }
 
-        return context.IsLeader && core.TransferTarget.IsNone ? new AdminOutcome(AdminResult.NotTakenOver, task.Member) : null;
+        return context.IsLeader && core.TransferTarget.IsNone ? new AdminOutcome(AdminResult.TransferFailed, task.Member) : null;
     }
 
     private void End(AdminTask task, AdminOutcome? outcome)

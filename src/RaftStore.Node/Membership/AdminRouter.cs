@@ -1,5 +1,5 @@
-using RaftStore.Node.Calls;
 using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
 
@@ -11,20 +11,20 @@ namespace RaftStore.Node.Membership;
 /// If the leader is lost, the change is retried with the next one. This is safe: a question is valid for one term, and once a later leader's first
 /// entry commits, nothing more can come from earlier terms. So that leader either finds the change done, or starts it.
 /// </remarks>
-internal sealed class AdminRouter(LoopContext context, LeaderAbsence absence, PeerRpc calls, AdminExecutor work) : LoopComponent
+internal sealed class AdminRouter(LoopContext context, LeaderlessTimer absence, PeerRpc calls, AdminExecutor work) : LoopComponent
 {
     /// <summary>Maximum number of pending requests. A few are enough, because only people change a cluster.</summary>
     private const int MaxWishes = 64;
 
     private readonly List<PendingAdminRequest> _wishes = [];
 
-    public override void Listen(InputRoutes inputs)
+    public override void Listen(InputRouter inputs)
     {
-        inputs.Add<AdminInquiry>(Take);
-        inputs.Add<AdminReply>(calls.Take);
+        inputs.Add<AdminInput>(Take);
+        inputs.Add<AdminResponse>(calls.Take);
     }
 
-    private void Take(AdminInquiry inquiry)
+    private void Take(AdminInput inquiry)
     {
         if (_wishes.Count == MaxWishes)
         {
@@ -116,9 +116,9 @@ internal sealed class AdminRouter(LoopContext context, LeaderAbsence absence, Pe
 
     private void Ask(PendingAdminRequest wish, NodeId member, long timeoutMs)
     {
-        AdminCall question = new(context.Self, member, context.Core.Term, context.Ids.Next(), timeoutMs, wish.IsRepeated, wish.Action);
+        AdminRequest question = new(context.Self, member, context.Core.Term, context.Ids.Next(), timeoutMs, wish.IsRepeated, wish.Action);
         AdminOutcome unknown = new(AdminResult.Unknown, wish.Member);
-        if (calls.Ask<AdminReply>(question, wish.DeadlineMs, answer => HaveEnded(wish, answer is null ? unknown : answer.Outcome)))
+        if (calls.Ask<AdminResponse>(question, wish.DeadlineMs, answer => HaveEnded(wish, answer is null ? unknown : answer.Outcome)))
         {
             wish.IsUnderWay = true;
             wish.Asked = question;

@@ -1,11 +1,12 @@
 using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 
 /// <summary>A cluster change that a caller on this node has requested. Pump thread.</summary>
-internal sealed class PendingAdminRequest(AdminInquiry inquiry)
+internal sealed class PendingAdminRequest(AdminInput inquiry)
 {
     public AdminAction Action { get; } = inquiry.Action;
 
@@ -20,7 +21,7 @@ internal sealed class PendingAdminRequest(AdminInquiry inquiry)
     public bool IsUnderWay { get; set; }
 
     /// <summary>The question sent to another member; null if there is none.</summary>
-    public AdminCall? Asked { get; set; }
+    public AdminRequest? Asked { get; set; }
 
     /// <summary>The term in which it was last started or asked for.</summary>
     public long Term { get; set; }

@@ -47,7 +47,7 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
     /// <param name="unixTimeMs">The wall clock.</param>
     /// <param name="bump">How far to raise both, at least 0; null to let <see cref="HistoryFork"/> choose.</param>
     /// <returns>Null if the revision would be too high.</returns>
-    public static NewCluster? Draw(string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
+    public static NewCluster? Create(string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
         RandomNumberGenerator.Fill(bytes);

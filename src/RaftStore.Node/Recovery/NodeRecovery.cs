@@ -1,5 +1,6 @@
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Store;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.State;
@@ -33,7 +34,7 @@ public static class NodeRecovery
             Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.DefaultCatchUpBytes)
     {
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
-        StateReplay replay = new(snapshots, identity.Founders, logCacheBytes, report)
+        StateReplay replay = new(snapshots, identity.InitialMembers, logCacheBytes, report)
         {
             Checkpoint = ReadCheckpoint(files, directory, identity),
         };
@@ -68,7 +69,7 @@ public static class NodeRecovery
             NowMs = nowMs,
         };
         return new RecoveredNode(
-            new NodeStart(initial, replay.Store, new LogWriter(log, microseconds), snapshots, directory.Quarantine, identity.Founders, microseconds), log,
+            new NodeStart(initial, replay.Store, new LogWriter(log, microseconds), snapshots, directory.Quarantine, identity.InitialMembers, microseconds), log,
             found);
     }
 

@@ -73,7 +73,7 @@ public sealed record QuorumLossRecovery
         SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster);
         List<SkippedEntry> skipped = [];
         long skippedRequests = 0;
-        StateReplay replay = new(snapshots, identity.Founders, maxKeptBytes: 0)
+        StateReplay replay = new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
         {
             Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
             Stop = (beforeIndex, Skip),

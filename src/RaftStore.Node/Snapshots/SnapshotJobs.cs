@@ -20,7 +20,7 @@ internal sealed record SaveJob(KvReader Reader, SnapshotMetadata Metadata, Snaps
 internal sealed record SendJob(NodeId Peer, long Term, long LeastIndex);
 
 /// <summary>A follower has said how much of the file it has.</summary>
-internal sealed record SendAnswer(InstallSnapshotResponse Response);
+internal sealed record ChunkAcknowledged(InstallSnapshotResponse Response);
 
 /// <summary>The snapshot connection to a follower was reopened, so everything in flight is lost.</summary>
 internal sealed record ResendJob(NodeId Peer);
@@ -29,7 +29,7 @@ internal sealed record ResendJob(NodeId Peer);
 internal sealed record CancelSends;
 
 /// <summary>Stop sending snapshots that are not the newest, because the disk needs their space.</summary>
-internal sealed record GiveUpOldSends;
+internal sealed record CancelOldSends;
 
 /// <summary>Store a chunk that the core has accepted, or that belongs to the repair of a quarantined node.</summary>
 /// <param name="Replaces">True if the snapshot may replace one up to the same entry, because that is known to be wrong.</param>

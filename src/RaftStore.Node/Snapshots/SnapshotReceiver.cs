@@ -11,7 +11,7 @@ namespace RaftStore.Node.Snapshots;
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue reports)
 {
     private InstallSnapshot? _checked;
-    private SnapshotPass? _pass;
+    private SnapshotScan? _pass;
     private bool _replaces;
     private bool _isUndecided;
 
@@ -95,7 +95,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     {
         try
         {
-            _pass = new SnapshotPass(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
+            _pass = new SnapshotScan(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
         }
         catch (DataDirectoryException damage)
         {

@@ -1,5 +1,6 @@
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Loop;
+using RaftStore.Node.StateMachine;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
@@ -93,9 +94,9 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// entry, and must not be in a snapshot of this one.</summary>
     private bool KnowsMembers => !_told.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _told);
 
-    public override void Listen(InputRoutes inputs)
+    public override void Listen(InputRouter inputs)
     {
-        inputs.Add<StateCapture>(capture => _context.Answer(capture.Answer, Capture(ReaderKind.Backup)));
+        inputs.Add<CaptureInput>(capture => _context.Answer(capture.Answer, Capture(ReaderKind.Backup)));
         inputs.Add<SnapshotSaved>(Take);
         inputs.Add<SnapshotNotSaved>(Take);
         inputs.Add<SnapshotNeedsSpace>(needs => _awaited = (needs.NeededBytes, _context.NowMs + AwaitedMs));
@@ -173,12 +174,12 @@ internal sealed class SnapshotScheduler : LoopComponent
     private void Take(SnapshotSaved saved)
     {
         Ended(saved.Metadata);
-        _context.Tallies.SnapshotsTaken++;
+        _context.Counters.SnapshotsTaken++;
         if (_log.IsDiskFilling)
         {
             // First purge the log, and check how much space that has freed.
             _notBeforeMs = Math.Max(_notBeforeMs, _context.NowMs + SettleMs);
-            _worker.Enqueue(new GiveUpOldSends());
+            _worker.Enqueue(new CancelOldSends());
         }
 
         HaveReceived(saved.Metadata);
@@ -188,7 +189,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     private void Take(SnapshotNotSaved failed)
     {
         Ended(failed.Metadata);
-        _context.Tallies.SnapshotsFailed++;
+        _context.Counters.SnapshotsFailed++;
         bool givesBack = _log.BaseIndex < LatestIndex;
         _notBeforeMs = _context.NowMs + (givesBack ? LogRetention.ReleaseMs : RetryMs);
         if (givesBack)

@@ -10,7 +10,7 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Snapshot thread.</summary>
 internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, RateLimit rate, InputQueue reports)
 {
-    private readonly List<SnapshotSend> _sends = [];
+    private readonly List<SnapshotSender> _sends = [];
     private int _turn;
 
     /// <summary>True if a chunk can be sent now.</summary>
@@ -26,7 +26,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
             return;
         }
 
-        _sends.Add(new SnapshotSend(order.Peer, order.Term, file, options.SnapshotChunkBytes, nowMs));
+        _sends.Add(new SnapshotSender(order.Peer, order.Term, file, options.SnapshotChunkBytes, nowMs));
     }
 
     /// <summary>Handles a follower's answer.</summary>
@@ -54,7 +54,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     }
 
     // If this node's own file is damaged, the follower would refuse it forever.
-    private void Verify(SnapshotSend refused)
+    private void Verify(SnapshotSender refused)
     {
         try
         {
@@ -118,7 +118,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
 
         for (int tried = 0; tried < _sends.Count && rate.IsOpen(nowMs); tried++)
         {
-            SnapshotSend send = _sends[_turn++ % _sends.Count];
+            SnapshotSender send = _sends[_turn++ % _sends.Count];
             _turn %= _sends.Count;
             if (send.CanSend)
             {
@@ -130,7 +130,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         return false;
     }
 
-    private void SendChunk(SnapshotSend send, long nowMs)
+    private void SendChunk(SnapshotSender send, long nowMs)
     {
         int bytes = send.NextBytes;
         long offset = send.NextOffset;
@@ -149,13 +149,13 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
 
     private void End(int place, bool isInstalled)
     {
-        SnapshotSend send = _sends[place];
+        SnapshotSender send = _sends[place];
         _sends.RemoveAt(place);
         reports.AddEvent(new SendEnded(send.Peer, send.Term, isInstalled));
         DropOldFiles();
     }
 
-    private bool IsOld(SnapshotSend send) => send.File.FileName != store.Latest?.FileName;
+    private bool IsOld(SnapshotSender send) => send.File.FileName != store.Latest?.FileName;
 
     private void DropOldFiles() => store.DeleteOlder([.. _sends.Select(send => send.File)]);
 }

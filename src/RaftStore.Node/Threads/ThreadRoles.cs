@@ -22,7 +22,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     private long _pumpWritesSinceMs = NotWriting;
 
     /// <summary>Waits until there is work for the calling thread, which has none now.</summary>
-    public Duty Await()
+    public ThreadRole Await()
     {
         lock (_gate)
         {
@@ -111,31 +111,31 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    private Duty? TakeLocked()
+    private ThreadRole? TakeLocked()
     {
         if (_isLogOffered)
         {
             _isLogOffered = false;
             _isLogTaken = true;
-            return Duty.Log;
+            return ThreadRole.Log;
         }
 
         if (_isOver)
         {
-            return Duty.None;
+            return ThreadRole.None;
         }
 
         if (!_isPumpTaken)
         {
             _isPumpTaken = true;
-            return Duty.Pump;
+            return ThreadRole.EventLoop;
         }
 
         if (_pumpWritesSinceMs != NotWriting && nowMs() - _pumpWritesSinceMs >= TakeOverMs)
         {
             // The other thread keeps the log.
             _pumpWritesSinceMs = NotWriting;
-            return Duty.Pump;
+            return ThreadRole.EventLoop;
         }
 
         return null;

@@ -48,7 +48,7 @@ internal sealed class CompletionBatch
     {
         ResultsGiven++;
         completion.Result = result;
-        if (Mode == ResumeMode.AllOnPump || (Mode == ResumeMode.SomeOnPump && completion.ResumeOn == ResumeOn.Pump))
+        if (Mode == ResumeMode.AllOnPump || (Mode == ResumeMode.SomeOnPump && completion.ResumeOn == ResumeOn.EventLoop))
         {
             _onPump.Add(completion);
         }

@@ -1,3 +1,4 @@
+using RaftStore.Node.Writes;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Waiters;

@@ -13,11 +13,11 @@ internal sealed class AddressBook
     public ImmutableArray<string> Find(string name) => Volatile.Read(ref _addresses).GetValueOrDefault(name, []);
 
     /// <summary>Records what a round found. A node that was not found keeps its old addresses.</summary>
-    public void Note(IEnumerable<SearchAnswer> answers)
+    public void Note(IEnumerable<ProbeResult> answers)
     {
         var addresses = _addresses;
         foreach (IGrouping<string,
-            SearchAnswer> node in answers.Where(answer => answer.Node is not null).GroupBy(answer => answer.Node!.Name, StringComparer.Ordinal))
+            ProbeResult> node in answers.Where(answer => answer.Node is not null).GroupBy(answer => answer.Node!.Name, StringComparer.Ordinal))
         {
             addresses = addresses.SetItem(node.Key,
                 [.. node.Select(answer => answer.Node!.PeerAddress).Concat(node.Select(answer => answer.Address)).Where(address => address.Length > 0)

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Security.Cryptography;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;
@@ -72,15 +73,15 @@ internal sealed class Admission : IDisposable
         {
             Name = _self.Name,
             Stage = NodeStage.Unknown,
-            Life = life,
+            Incarnation = life,
             PeerAddress = _self.PeerAddress,
             ClientAddress = _self.ClientAddress,
             UnservedAddresses = _discovery?.Unserved ?? [],
         };
         bool isGiven = identity is not null || (settings.Join.IsEmpty && search is null);
         _course = new BootstrapState(self, search, identity, isGiven ? founders : null);
-        Reception = new PeerAcceptor(_self, Introduce, network.Limits, network.Sockets, network.Log);
-        if (_course.Founders is { } list)
+        Reception = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
+        if (_course.InitialMembers is { } list)
         {
             Form(list, identity);
         }
@@ -124,7 +125,7 @@ internal sealed class Admission : IDisposable
     public void Enter(PeerTransport transport)
     {
         Volatile.Write(ref _transport, transport);
-        _course.Entered(transport.Self.Cluster, transport.Self.Id);
+        _course.BecameMember(transport.Self.Cluster, transport.Self.Id);
         Reception.Open(transport);
         _discovery?.Settle();
     }
@@ -155,9 +156,9 @@ internal sealed class Admission : IDisposable
 
     private static ulong DrawRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
-    private PeerInfo Introduce(string asker, string address) => _course.Introduce(asker, address, Environment.TickCount64) with
+    private PeerInfo RespondToProbe(string asker, string address) => _course.RespondToProbe(asker, address, Environment.TickCount64) with
     {
-        ExpectsAsker = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
+        ExpectsSender = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
     };
 
     /// <summary>While this founder's directory is empty: joins the others' cluster as soon as an operator has added this node, as after a restore.</summary>
@@ -175,11 +176,11 @@ internal sealed class Admission : IDisposable
     {
         PeerProbe[] probes = await Task.WhenAll((Volatile.Read(ref _formation)?.OthersIfFormed ?? [])
             .Select(other => PeerProbe.AskAsync(_self, other.PeerAddress, InquiryIntervalMs, _network.Sockets)));
-        ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsAsker: true }).Select(probe => probe.Node!.ClientAddress)];
+        ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsSender: true }).Select(probe => probe.Node!.ClientAddress)];
         if (!urls.IsEmpty && _directory.Identity is null)
         {
-            Conclude(new SearchStep(SearchAction.Release, "", null));
-            Conclude(new SearchStep(SearchAction.Join, "", null, urls));
+            Conclude(new DiscoveryStep(DiscoveryAction.Release, "", null));
+            Conclude(new DiscoveryStep(DiscoveryAction.Join, "", null, urls));
         }
 
         return Volatile.Read(ref _join) is not null;
@@ -203,7 +204,7 @@ internal sealed class Admission : IDisposable
     }
 
     /// <summary>Carries out a step of the discovery. Nothing else changes <see cref="_formation"/> after the start.</summary>
-    private void Conclude(SearchStep step)
+    private void Conclude(DiscoveryStep step)
     {
         lock (_gate)
         {
@@ -223,25 +224,25 @@ internal sealed class Admission : IDisposable
         }
     }
 
-    private void CarryOut(SearchStep step)
+    private void CarryOut(DiscoveryStep step)
     {
-        if (step.Action == SearchAction.Join)
+        if (step.Action == DiscoveryAction.Join)
         {
             ImmutableInterlocked.InterlockedExchange(ref _joinUrls, step.Clients);
         }
 
-        switch (_course.Follow(step))
+        switch (_course.Handle(step))
         {
-            case CourseAction.Form:
-                Configuration founders = _course.Founders!;
+            case BootstrapTransition.Start:
+                Configuration founders = _course.InitialMembers!;
                 DiscoveryLog.Founding(_log, _self.Name, string.Join(", ", founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
                     _settings.Discover!.ToString());
                 Form(founders, _directory.Identity).Start(OnFormationOver, _fail);
                 break;
-            case CourseAction.EndFormation:
+            case BootstrapTransition.Abort:
                 EndFormation();
                 break;
-            case CourseAction.Join:
+            case BootstrapTransition.Join:
                 Join();
                 break;
             default:
@@ -255,7 +256,7 @@ internal sealed class Admission : IDisposable
         Reception.CloseFormation();
         formation?.Dispose();
         Volatile.Write(ref _formation, null);
-        _course.FormationEnded();
+        _course.BootstrapAborted();
     }
 
     /// <summary>Asks the cluster in the background, and runs the node once it has joined.</summary>

@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;
@@ -19,7 +20,7 @@ internal sealed class BootstrapClient : IDisposable
     private const int IntervalMs = 250;
 
     /// <summary>The most founders, strangers included, that may be connected at a time. Further ones are closed.</summary>
-    private const int MaxServed = BootstrapCodec.MaxFounders + 8;
+    private const int MaxServed = BootstrapCodec.MaxInitialMembers + 8;
 
     /// <summary>The shortest time between two progress lines in the log, in milliseconds.</summary>
     private const long ProgressMs = 1000;
@@ -177,7 +178,7 @@ internal sealed class BootstrapClient : IDisposable
             }
 
             Take(status);
-            return _protocol.AnswerFor(status);
+            return _protocol.ResponseTo(status);
         }
     }
 
@@ -273,7 +274,7 @@ internal sealed class BootstrapClient : IDisposable
                     return;
                 }
 
-                _protocol.NoteTrouble(other.Name, trouble);
+                _protocol.RecordError(other.Name, trouble);
                 NoteProgress();
                 Monitor.Wait(_gate, delay.Next());
             }
@@ -287,9 +288,9 @@ internal sealed class BootstrapClient : IDisposable
         try
         {
             socket.CheckIsOf(other.Name, other.PeerAddress, address);
-            HandshakeRequest hello = HandshakeRules.MakeFormationHello(Self, other.Name);
+            HandshakeRequest hello = HandshakeRules.CreateBootstrapRequest(Self, other.Name);
             socket.SendAll(HandshakeFrames.Encode(hello), _limits.HandshakeTimeoutMs);
-            HandshakeRules.CheckWelcome(HandshakeFrames.ReadWelcome(socket, _limits.HandshakeTimeoutMs), hello);
+            HandshakeRules.CheckResponse(HandshakeFrames.ReadWelcome(socket, _limits.HandshakeTimeoutMs), hello);
             delay.Reset();
             bool isLast;
             do

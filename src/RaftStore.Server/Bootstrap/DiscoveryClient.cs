@@ -31,7 +31,7 @@ internal sealed class DiscoveryClient : IDisposable
     private volatile string _detail = "looking for other nodes through DNS";
 
     // Under _gate.
-    private Action<SearchStep>? _conclude;
+    private Action<DiscoveryStep>? _conclude;
     private bool _isWanted;
     private long _lastRoundMs = long.MinValue;
     private bool _isStopped;
@@ -64,7 +64,7 @@ internal sealed class DiscoveryClient : IDisposable
     /// <summary>Starts asking.</summary>
     /// <param name="conclude">Called with every step, on the exchange's thread, until <see cref="Settle"/>; null if this node already has a
     /// cluster.</param>
-    public void Start(Action<SearchStep>? conclude)
+    public void Start(Action<DiscoveryStep>? conclude)
     {
         _conclude = conclude;
         _thread.Start();
@@ -104,9 +104,9 @@ internal sealed class DiscoveryClient : IDisposable
         while (WaitForRound())
         {
             (string[] shown, string trouble) = Resolve();
-            SearchAnswer[] answers = UnservedAddresses.Excuse(Ask(_search.AddressesToAsk(shown)), Unserved);
+            ProbeResult[] answers = UnservedAddresses.Excuse(Ask(_search.AddressesToProbe(shown)), Unserved);
             Book.Note(answers);
-            Action<SearchStep>? conclude;
+            Action<DiscoveryStep>? conclude;
             lock (_gate)
             {
                 conclude = _isStopped ? null : _conclude;
@@ -114,7 +114,7 @@ internal sealed class DiscoveryClient : IDisposable
 
             if (conclude is not null)
             {
-                SearchStep step = _search.Conclude(answers, shown, trouble, Environment.TickCount64);
+                DiscoveryStep step = _search.CompleteRound(answers, shown, trouble, Environment.TickCount64);
                 Note(step.Detail);
                 conclude(step);
             }
@@ -154,7 +154,7 @@ internal sealed class DiscoveryClient : IDisposable
                 .Select(address => new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, _target.Port).ToString())
                 .Distinct(StringComparer.Ordinal)
                 .Order(StringComparer.Ordinal)
-                .Take(PeerDiscovery.MaxAsked)];
+                .Take(PeerDiscovery.MaxProbed)];
             return (shown, shown.Length == 0 ? $"DNS has no address for {_target.Name}" : "");
         }
         catch (SocketException e)
@@ -163,9 +163,9 @@ internal sealed class DiscoveryClient : IDisposable
         }
     }
 
-    private SearchAnswer[] Ask(IReadOnlyList<string> addresses)
+    private ProbeResult[] Ask(IReadOnlyList<string> addresses)
     {
-        SearchAnswer?[] answers = new SearchAnswer?[addresses.Count];
+        ProbeResult?[] answers = new ProbeResult?[addresses.Count];
         Thread[] threads = [.. Enumerable.Range(0, addresses.Count)
             .Select(place => new Thread(() => Volatile.Write(ref answers[place], Ask(addresses[place])), maxStackSize: 256 << 10) { IsBackground = true,
             Name = $"asking {addresses[place]}" })];
@@ -181,13 +181,13 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Join((int)Math.Max(0, deadlineMs - Environment.TickCount64));
         }
 
-        return [.. addresses.Select((address, place) => Volatile.Read(ref answers[place]) ?? new SearchAnswer(address, null, "no answer in time"))];
+        return [.. addresses.Select((address, place) => Volatile.Read(ref answers[place]) ?? new ProbeResult(address, null, "no answer in time"))];
     }
 
-    private SearchAnswer Ask(string address)
+    private ProbeResult Ask(string address)
     {
         PeerProbe probe = PeerProbe.Ask(_self, address, AnswerTimeoutMs, _network.Sockets);
-        return new SearchAnswer(address, probe.Node, probe.Trouble);
+        return new ProbeResult(address, probe.Node, probe.Trouble);
     }
 
     private void Note(string detail)

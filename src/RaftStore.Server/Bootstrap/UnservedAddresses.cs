@@ -19,7 +19,7 @@ internal static class UnservedAddresses
         : [];
 
     /// <summary>The answers of a round, without the silence at addresses that this node or one that answered has named.</summary>
-    public static SearchAnswer[] Excuse(SearchAnswer[] answers, IEnumerable<string> own)
+    public static ProbeResult[] Excuse(ProbeResult[] answers, IEnumerable<string> own)
     {
         HashSet<string> unserved = [.. own, .. answers.SelectMany(answer => answer.Node?.UnservedAddresses ?? [])];
         return Array.FindAll(answers, answer => answer.Node is not null || !HostPort.TryParse(answer.Address, out HostPort at) || !unserved.Contains(at.Host));

@@ -1,5 +1,5 @@
 using RaftStore.Etcd;
-using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Health;

@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
-using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Limits;
 
@@ -25,7 +25,7 @@ internal sealed class ClientInput(PipeReader input, ClientMeter? meter, RecentCl
         clients.Note(ref _noted);
         ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
         reading = meter is null ? reading : ReadAndCountAsync(reading, meter);
-        bool mustLeave = IsInHandshake || ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsMainThread);
+        bool mustLeave = IsInHandshake || ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
         return mustLeave ? ReadElsewhereAsync(reading) : reading;
     }
 

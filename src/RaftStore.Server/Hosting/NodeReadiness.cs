@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Hosting;

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft.Log;
 
 namespace RaftStore.Server.Peers;

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
@@ -64,14 +65,14 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
     private Configuration? Ask(Member member, string address)
     {
         PeerIdentity self = transport.Self;
-        HandshakeRequest question = HandshakeRules.MakeHello(self, member, default) with { Channel = HelloChannel.Inquiry };
+        HandshakeRequest question = HandshakeRules.CreateRequest(self, member, default) with { Channel = HandshakeChannel.Probe };
         try
         {
             using PeerSocket socket = sockets.Connect(address, limits.ConnectTimeoutMs);
             socket.CheckIsOf(member.Name, member.PeerAddress);
             socket.SendAll(HandshakeFrames.Encode(question), limits.ConnectTimeoutMs);
             HandshakeResponse answer = HandshakeFrames.ReadWelcome(socket, limits.ConnectTimeoutMs, MaxAnswerBytes);
-            HandshakeRules.CheckWelcome(answer, question);
+            HandshakeRules.CheckResponse(answer, question);
             return ConfigurationCodec.TryDecode(answer.Members);
         }
         catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)

@@ -1,5 +1,6 @@
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Bootstrap;
@@ -53,26 +54,26 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             BootstrapClient? formation = Volatile.Read(ref _formation);
             HandshakeResponse welcome = Answer(socket, hello, transport, formation);
             socket.SendAll(HandshakeFrames.Encode(welcome), limits.HandshakeTimeoutMs);
-            if (welcome.Refusal == HelloRefusal.Forming || hello.Channel == HelloChannel.Inquiry)
+            if (welcome.Refusal == HandshakeRefusal.Forming || hello.Channel == HandshakeChannel.Probe)
             {
                 return;
             }
 
-            if (welcome.Refusal == HelloRefusal.Target && transport?.Members.IsMember(new NodeId(hello.SenderId)) == true)
+            if (welcome.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(hello.SenderId)) == true)
             {
                 // It is looking for the member that had this node's name or address before, and has not applied the change yet.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
 
-            if (welcome.Refusal != HelloRefusal.None)
+            if (welcome.Refusal != HandshakeRefusal.None)
             {
                 NoteRefusal(socket.Remote, $"{hello.SenderName} was refused: {welcome.Reason}");
                 return;
             }
 
             handshakeEnded();
-            if (hello.Channel == HelloChannel.Formation)
+            if (hello.Channel == HandshakeChannel.Bootstrap)
             {
                 formation!.Serve(socket, hello.SenderName);
             }
@@ -106,18 +107,18 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     {
         // A founder has no id yet. Later, another member may have its name.
         Member? known = transport is null ? null : _members!.FindKnown(hello);
-        string? address = hello.Channel == HelloChannel.Formation ? formation?.AddressOf(hello.SenderName) : known?.PeerAddress;
+        string? address = hello.Channel == HandshakeChannel.Bootstrap ? formation?.AddressOf(hello.SenderName) : known?.PeerAddress;
         socket.CheckIsOf(hello.SenderName, address ?? hello.PeerAddress);
-        HandshakeResponse welcome = HandshakeRules.Judge(hello, transport?.Self ?? self, transport?.Members, canForm: formation is not null);
-        if (welcome.Refusal != HelloRefusal.None || hello.Channel == HelloChannel.Formation)
+        HandshakeResponse welcome = HandshakeRules.Respond(hello, transport?.Self ?? self, transport?.Members, canBootstrap: formation is not null);
+        if (welcome.Refusal != HandshakeRefusal.None || hello.Channel == HandshakeChannel.Bootstrap)
         {
             return welcome;
         }
 
-        if (hello.Channel == HelloChannel.Inquiry)
+        if (hello.Channel == HandshakeChannel.Probe)
         {
             byte[]? list = known is null ? null : ConfigurationCodec.Encode(transport!.Newest);
-            return Introduction.Describe(introduce(hello.SenderName, hello.PeerAddress), welcome.Version) with { Members = list };
+            return ProbeResponse.Create(introduce(hello.SenderName, hello.PeerAddress), welcome.Version) with { Members = list };
         }
 
         return known is not null || _members!.Admits(socket, hello) ? welcome : HandshakeRules.RefuseUnlisted(hello, self);

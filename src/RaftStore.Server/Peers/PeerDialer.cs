@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using RaftStore.Node;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Security;
@@ -23,7 +24,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
     public PeerSocket? TryDial(string address)
     {
         _credentials = setting.Sockets.Credentials;
-        return TryGreet(address, HandshakeRules.MakeHello(self, peer, channel));
+        return TryGreet(address, HandshakeRules.CreateRequest(self, peer, channel));
     }
 
     /// <summary>True if this node's certificates have changed since it dialled, and the peer accepts the new ones.</summary>
@@ -34,7 +35,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             return false;
         }
 
-        using PeerSocket? trial = TryGreet(address, HandshakeRules.MakeHello(self, peer, channel) with { Channel = HelloChannel.Inquiry });
+        using PeerSocket? trial = TryGreet(address, HandshakeRules.CreateRequest(self, peer, channel) with { Channel = HandshakeChannel.Probe });
         _nextTrialMs = trial is null ? Environment.TickCount64 + TrialPauseMs : 0;
         return trial is not null;
     }
@@ -48,8 +49,8 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
             socket.SendAll(HandshakeFrames.Encode(hello), setting.Limits.HandshakeTimeoutMs);
             HandshakeResponse welcome = HandshakeFrames.ReadWelcome(socket, setting.Limits.HandshakeTimeoutMs,
-                hello.Channel == HelloChannel.Inquiry ? MemberCheck.MaxAnswerBytes : HandshakeFrames.MaxHelloBytes);
-            HandshakeRules.CheckWelcome(welcome, hello);
+                hello.Channel == HandshakeChannel.Probe ? MemberCheck.MaxAnswerBytes : HandshakeFrames.MaxHelloBytes);
+            HandshakeRules.CheckResponse(welcome, hello);
             setting.LearnClientAddress(peer.Id, welcome.ClientAddress);
             _lastTrouble = null;
             return socket;
@@ -57,8 +58,8 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {
             socket?.Dispose();
-            NoteTrouble(hello.Channel == HelloChannel.Inquiry ? $"{address} with the new certificates (the old connection stays)" : address, e);
-            if (e is HandshakeException { Refusal: HelloRefusal.Removed })
+            RecordError(hello.Channel == HandshakeChannel.Probe ? $"{address} with the new certificates (the old connection stays)" : address, e);
+            if (e is HandshakeException { Refusal: HandshakeRefusal.Removed })
             {
                 setting.Events.Removed(e.Message);
             }
@@ -67,7 +68,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         }
     }
 
-    private void NoteTrouble(string address, Exception e)
+    private void RecordError(string address, Exception e)
     {
         if (_lastTrouble == e.Message)
         {
@@ -76,7 +77,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
 
         // Log this for one channel only, and not at all if the peer is still forming.
         _lastTrouble = e.Message;
-        if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HelloRefusal.Forming })
+        if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HandshakeRefusal.Forming })
         {
             PeerLog.NotYetConnected(setting.Log, peer.Name, peer.Id, standingOf(peer.Id), channel, address, e.Message);
         }

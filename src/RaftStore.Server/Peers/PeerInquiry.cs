@@ -7,7 +7,7 @@ namespace RaftStore.Server.Peers;
 /// <summary>Asks the node at an address who it is: one connection, one question, one answer. It blocks.</summary>
 internal static class PeerInquiry
 {
-    /// <summary>The longest answer, in bytes: room for <see cref="BootstrapCodec.MaxFounders"/> founders with the longest names and addresses.</summary>
+    /// <summary>The longest answer, in bytes: room for <see cref="BootstrapCodec.MaxInitialMembers"/> founders with the longest names and addresses.</summary>
     public const int MaxAnswerBytes = 16 << 10;
 
     /// <summary>Asks.</summary>
@@ -21,8 +21,8 @@ internal static class PeerInquiry
     public static PeerInfo Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
         using PeerSocket socket = sockets.Connect(address, timeoutMs);
-        socket.SendAll(HandshakeFrames.Encode(HandshakeRules.MakeInquiry(asker)), timeoutMs);
-        PeerInfo node = Introduction.Read(HandshakeFrames.ReadWelcome(socket, timeoutMs, MaxAnswerBytes));
+        socket.SendAll(HandshakeFrames.Encode(HandshakeRules.CreateProbe(asker)), timeoutMs);
+        PeerInfo node = ProbeResponse.Parse(HandshakeFrames.ReadWelcome(socket, timeoutMs, MaxAnswerBytes));
         bool needsStatedHost = !socket.IsOf(node.Name, address) && socket.IsOf(node.Name, node.PeerAddress);
         socket.CheckIsOf(node.Name, needsStatedHost && LeadsTo(node.PeerAddress, address) ? node.PeerAddress : address);
         return node;

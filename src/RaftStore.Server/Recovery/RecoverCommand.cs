@@ -95,7 +95,7 @@ internal static class RecoverCommand
                 + $"Correct --before-entry, or leave it out. To go back before the snapshot, restore a backup."));
         }
 
-        string peer = (state.Members.Find(state.Identity.Node) ?? state.Identity.Founders.Find(state.Identity.Node))?.PeerAddress
+        string peer = (state.Members.Find(state.Identity.Node) ?? state.Identity.InitialMembers.Find(state.Identity.Node))?.PeerAddress
             ?? throw new DataDirectoryException(path, -1,
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
                 + $"member's directory");
@@ -103,7 +103,7 @@ internal static class RecoverCommand
         // Each entry that is given up may have made a revision.
         KvView view = state.Store.Current;
         (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
-        NewCluster plan = NewCluster.Draw(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
+        NewCluster plan = NewCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
             ?? throw new SettingsException($"{Name}: {HistoryFork.TooHigh} Give a smaller --bump-revision.");
         using StringWriter report = new();
         RecoveryReport.Write(report, path, state, plan);

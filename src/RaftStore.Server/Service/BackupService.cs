@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 

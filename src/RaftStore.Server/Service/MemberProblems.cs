@@ -35,7 +35,7 @@ internal static class MemberProblems
             AdminResult.NoSuchVoter => new Problem(ProblemType.MemberConflict, "The leader stays: that member has no vote, or there is no other voter."),
             AdminResult.Lagging => new Problem(ProblemType.MemberConflict,
                 "That member cannot lead now: it does not answer, or is too far behind (its disk may be full)."),
-            AdminResult.NotTakenOver => new Problem(ProblemType.MemberConflict,
+            AdminResult.TransferFailed => new Problem(ProblemType.MemberConflict,
                 "The member did not take over within an election timeout. GET /v1/cluster shows who leads now."),
             AdminResult.NotQuarantined => new Problem(ProblemType.NotQuarantined,
                 $"{who} needs no repair: it is not quarantined, and no difference from the other states is known."),

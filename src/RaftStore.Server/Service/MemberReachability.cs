@@ -86,7 +86,7 @@ internal sealed class MemberReachability(NodeHost host)
         : $"{found.Name} answers";
 
     /// <summary>True for a founder whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
-    private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, Founders: { } founders }
+    private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } founders }
         && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
             && host.Replica!.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);
 

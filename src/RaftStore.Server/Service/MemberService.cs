@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Settings;

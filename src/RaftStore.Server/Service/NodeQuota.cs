@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;
 

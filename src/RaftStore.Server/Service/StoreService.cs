@@ -6,6 +6,8 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Limits;
 using RaftStore.Server.Settings;
 using RaftStore.Server.Startup;

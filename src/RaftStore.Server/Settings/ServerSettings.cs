@@ -27,7 +27,7 @@ public sealed record ServerSettings
     public required string PeerListen { get; init; }
 
     /// <summary><c>--cluster</c>, sorted by name; only this node in a cluster of one.</summary>
-    public required ImmutableArray<Founder> Founders { get; init; }
+    public required ImmutableArray<Founder> InitialMembers { get; init; }
 
     /// <summary>True if <c>--cluster</c> was given.</summary>
     public bool AreFoundersGiven { get; init; }

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Settings;
 internal static class SettingsLoader
 {
     /// <summary>With more founders, each write would wait for more than eight votes, which is slower than it is worth.</summary>
-    private const int MaxFounders = 15;
+    private const int MaxInitialMembers = 15;
 
     private const string DefaultName = "n1";
     private const string DefaultListen = "http://127.0.0.1:7400";
@@ -43,7 +43,7 @@ internal static class SettingsLoader
     private static ServerSettings Validate(SettingsReader reader)
     {
         bool insecure = reader.Switch("insecure");
-        ImmutableArray<Founder> listed = Founders(reader);
+        ImmutableArray<Founder> listed = InitialMembers(reader);
         ImmutableArray<string> join = Join(reader, listed);
         DiscoverTarget? discover = DiscoverySettings.Target(reader);
         bool joins = !join.IsEmpty || discover is not null;
@@ -65,11 +65,11 @@ internal static class SettingsLoader
             Listen = [.. listen.Select(url => url.ToString())],
             MetricsListen = MetricsListen(reader, [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]),
             PeerListen = peerListen.ToString(),
-            Founders = listed.IsEmpty ? [new Founder(name, peerAdvertise)] : listed,
+            InitialMembers = listed.IsEmpty ? [new Founder(name, peerAdvertise)] : listed,
             AreFoundersGiven = !listed.IsEmpty,
             Join = join,
             Discover = discover,
-            BootstrapExpect = DiscoverySettings.Expect(reader, MaxFounders),
+            BootstrapExpect = DiscoverySettings.Expect(reader, MaxInitialMembers),
             Advertise = Advertise(reader, listen, clusterSize: Math.Max(joins ? 2 : 1, listed.Length)),
             PeerAdvertise = peerAdvertise,
             AllowedHosts = AllowedHosts(reader),
@@ -102,12 +102,12 @@ internal static class SettingsLoader
         };
     }
 
-    private static ImmutableArray<Founder> Founders(SettingsReader reader)
+    private static ImmutableArray<Founder> InitialMembers(SettingsReader reader)
     {
         string[] entries = reader.List("cluster");
-        if (entries.Length > MaxFounders)
+        if (entries.Length > MaxInitialMembers)
         {
-            throw reader.Refuse("cluster", $"names {entries.Length} founders: use at most {MaxFounders}; three or five are usual.");
+            throw reader.Refuse("cluster", $"names {entries.Length} founders: use at most {MaxInitialMembers}; three or five are usual.");
         }
 
         List<Founder> founders = [];

@@ -1,5 +1,6 @@
 using RaftStore.Node;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Bootstrap;
 using RaftStore.Server.Settings;

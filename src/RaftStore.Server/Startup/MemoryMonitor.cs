@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Server.Limits;
 
 namespace RaftStore.Server.Startup;

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using RaftStore.Node;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -214,7 +215,7 @@ public sealed class NodeHost : IAsyncDisposable
 
     private void Start()
     {
-        Configuration founders = InitialCluster.Create(_settings.Founders.Select(founder => (founder.Name, founder.PeerAddress)));
+        Configuration founders = InitialCluster.Create(_settings.InitialMembers.Select(founder => (founder.Name, founder.PeerAddress)));
         StartupLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen,
             _settings.Discover is { } target ? $"other nodes at {target}"
                 : !_settings.Join.IsEmpty ? $"joining at {string.Join(',', _settings.Join)}"
@@ -264,7 +265,7 @@ public sealed class NodeHost : IAsyncDisposable
         }
 
         if (_settings.AreFoundersGiven && identity.State == BootstrapPhase.Formed
-            && InitialCluster.DescribeDifference(identity.Founders, founders, "the data directory", "--cluster") is { } difference)
+            && InitialCluster.DescribeDifference(identity.InitialMembers, founders, "the data directory", "--cluster") is { } difference)
         {
             StartupLog.ListDiffers(_log, difference);
         }

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using RaftStore.Node;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -128,7 +129,7 @@ internal sealed class RunningNode : IDisposable
     /// does no harm, because the handshake checks the cluster and both ids.</summary>
     private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
     [
-        .. settings.Founders
+        .. settings.InitialMembers
             .Where(founder => string.Equals(founder.Name, member.Name, StringComparison.Ordinal))
             .Select(founder => founder.PeerAddress)
             .Prepend(member.PeerAddress)

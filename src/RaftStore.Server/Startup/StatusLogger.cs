@@ -1,5 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Settings;

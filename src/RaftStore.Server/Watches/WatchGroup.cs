@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 
 namespace RaftStore.Server.Watches;
 

@@ -1,5 +1,7 @@
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Watches;
@@ -160,7 +162,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <returns>False if there are no more watches, or the node is stopping.</returns>
     private async Task<bool> FollowOnceAsync(Replica replica)
     {
-        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ResumeOn.Pump);
+        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ResumeOn.EventLoop);
         if (reason is not (RefusalReason.None or RefusalReason.TimedOut))
         {
             await Task.Delay(RetryMs);

@@ -1,4 +1,4 @@
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 
 namespace RaftStore.Server.Watches;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Corruption;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Network;

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;

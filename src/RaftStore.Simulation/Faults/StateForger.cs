@@ -1,7 +1,7 @@
 using System.Text;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
-using RaftStore.Node.Corruption;
+using RaftStore.Node;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.World;

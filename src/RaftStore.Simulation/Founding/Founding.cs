@@ -1,5 +1,6 @@
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Invariants;
@@ -95,7 +96,7 @@ internal sealed class Founding
         ClusterInvariants.Check(IsFounded,
             $"no cluster has formed {MaxHealedUs / 1_000_000} seconds after everything was healed: {string.Join("; ", _seekers.Select(Describe))}");
         _world.Invariants.Saw("cluster founded by discovery");
-        _world.Invariants.Saw("spare machine left out of the founding", _seekers.Count(seeker => _world.Founders.FindByName(seeker.Name) is null));
+        _world.Invariants.Saw("spare machine left out of the founding", _seekers.Count(seeker => _world.InitialMembers.FindByName(seeker.Name) is null));
     }
 
     /// <summary>Removes all obstacles: every machine runs, and the name shows them all.</summary>
@@ -188,10 +189,10 @@ internal sealed class Founding
     {
         IsFounded = true;
         _world.Trace.Tell(
-            $"cluster {identity.Cluster} is founded by {string.Join(", ", identity.Founders.Voters.Select(member => member.Name))}, out of {_seekers.Count} "
+            $"cluster {identity.Cluster} is founded by {string.Join(", ", identity.InitialMembers.Voters.Select(member => member.Name))}, out of {_seekers.Count} "
             + $"machines");
-        _world.Found(identity.Founders, identity.Cluster);
-        foreach (Member member in identity.Founders.Voters)
+        _world.Found(identity.InitialMembers, identity.Cluster);
+        foreach (Member member in identity.InitialMembers.Voters)
         {
             Seeker founder = _seekers.Single(seeker => seeker.Name == member.Name);
             NodeIdentity? onDisk = founder.OnDisk;
@@ -253,15 +254,15 @@ internal sealed class Founding
         {
             Name = machine.Name,
             Stage = NodeStage.Unknown,
-            Life = _random.NextBits(),
+            Incarnation = _random.NextBits(),
             PeerAddress = machine.Address,
             ClientAddress = ClientAddressOf(machine)
         };
         BootstrapState course = new(self, search: null, identity, given: null);
-        course.Entered(identity.Cluster, identity.Node);
+        course.BecameMember(identity.Cluster, identity.Node);
         FoundingDesk desk = new(new PeerIdentity(ClusterId.None, NodeId.None, machine.Name, ClientAddressOf(machine), machine.Address), course)
         {
-            Formation = new BootstrapProtocol(machine.Name, course.Founders!, identity, _random.NextBits),
+            Formation = new BootstrapProtocol(machine.Name, course.InitialMembers!, identity, _random.NextBits),
         };
         _fronts[machine.Number] = (machine.Life, desk);
         return desk;

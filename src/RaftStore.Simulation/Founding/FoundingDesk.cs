@@ -1,6 +1,7 @@
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft.Membership;
 
 namespace RaftStore.Simulation.Founding;
@@ -15,43 +16,43 @@ internal sealed class FoundingDesk(PeerIdentity self, BootstrapState course)
     public BootstrapProtocol? Formation { get; set; }
 
     /// <summary>Builds the question "who is there?".</summary>
-    public byte[] Inquiry() => Pack(HandshakeRules.MakeInquiry(self), []);
+    public byte[] Inquiry() => Pack(HandshakeRules.CreateProbe(self), []);
 
     /// <summary>Builds this founder's status report for another founder.</summary>
-    public byte[] StatusFor(string founder) => Pack(HandshakeRules.MakeFormationHello(self, founder), BootstrapCodec.Encode(Formation!.StatusFor(founder)));
+    public byte[] StatusFor(string founder) => Pack(HandshakeRules.CreateBootstrapRequest(self, founder), BootstrapCodec.Encode(Formation!.StatusFor(founder)));
 
     /// <summary>Reads the identity of the node at an address from its answer to an inquiry.</summary>
-    public static SearchAnswer ReadSighting(string address, byte[]? answer)
+    public static ProbeResult ReadSighting(string address, byte[]? answer)
     {
         if (answer is null)
         {
-            return new SearchAnswer(address, null, "no answer in time");
+            return new ProbeResult(address, null, "no answer in time");
         }
 
         try
         {
-            return new SearchAnswer(address, Introduction.Read(Welcome(answer, out _)), "");
+            return new ProbeResult(address, ProbeResponse.Parse(Welcome(answer, out _)), "");
         }
         catch (HandshakeException exception)
         {
-            return new SearchAnswer(address, null, exception.Message);
+            return new ProbeResult(address, null, exception.Message);
         }
     }
 
     /// <summary>True for the question "who is there?".</summary>
-    public static bool IsInquiry(byte[] question) => ProtobufMessages.TryParse<HandshakeRequest>(Unpack(question, out _)) is { Channel: HelloChannel.Inquiry };
+    public static bool IsInquiry(byte[] question) => ProtobufMessages.TryParse<HandshakeRequest>(Unpack(question, out _)) is { Channel: HandshakeChannel.Probe };
 
     /// <summary>Builds a founder's answer; null if it refuses.</summary>
     public BootstrapStatus? ReadStatus(string founder, byte[] answer)
     {
         try
         {
-            HandshakeRules.CheckWelcome(Welcome(answer, out byte[] rest), HandshakeRules.MakeFormationHello(self, founder));
+            HandshakeRules.CheckResponse(Welcome(answer, out byte[] rest), HandshakeRules.CreateBootstrapRequest(self, founder));
             return BootstrapCodec.DecodeFrom(founder, rest);
         }
         catch (HandshakeException exception)
         {
-            Formation?.NoteTrouble(founder, exception.Message);
+            Formation?.RecordError(founder, exception.Message);
             return null;
         }
     }
@@ -66,20 +67,20 @@ internal sealed class FoundingDesk(PeerIdentity self, BootstrapState course)
     {
         HandshakeRequest hello = ProtobufMessages.TryParse<HandshakeRequest>(Unpack(question, out byte[] rest))
             ?? throw new SimulationFailureException($"{self.Name} received a hello that it cannot read");
-        HandshakeResponse welcome = HandshakeRules.Judge(hello, member ?? self, members, canForm: Formation is not null);
-        bool isInquiry = hello.Channel == HelloChannel.Inquiry;
-        if (isInquiry && welcome.Refusal == HelloRefusal.None)
+        HandshakeResponse welcome = HandshakeRules.Respond(hello, member ?? self, members, canBootstrap: Formation is not null);
+        bool isInquiry = hello.Channel == HandshakeChannel.Probe;
+        if (isInquiry && welcome.Refusal == HandshakeRefusal.None)
         {
-            welcome = Introduction.Describe(course.Introduce(hello.SenderName, hello.PeerAddress, nowMs), welcome.Version);
+            welcome = ProbeResponse.Create(course.RespondToProbe(hello.SenderName, hello.PeerAddress, nowMs), welcome.Version);
         }
 
-        if (isInquiry || welcome.Refusal != HelloRefusal.None)
+        if (isInquiry || welcome.Refusal != HandshakeRefusal.None)
         {
             return Pack(welcome, []);
         }
 
         BootstrapStatus status = BootstrapCodec.DecodeFrom(hello.SenderName, rest);
-        return take(status) && Formation is { } formation ? Pack(welcome, BootstrapCodec.Encode(formation.AnswerFor(status))) : null;
+        return take(status) && Formation is { } formation ? Pack(welcome, BootstrapCodec.Encode(formation.ResponseTo(status))) : null;
     }
 
     private static HandshakeResponse Welcome(byte[] answer, out byte[] rest)

@@ -116,7 +116,7 @@ internal sealed class FoundingNemesis(World world, Founding founding, DiscoveryF
 
     private void Wipe(Seeker victim)
     {
-        if (founding.IsHealed || victim.IsOver || victim.Joins || (founding.IsFounded && world.Founders.IsVoter(IdIn(victim))))
+        if (founding.IsHealed || victim.IsOver || victim.Joins || (founding.IsFounded && world.InitialMembers.IsVoter(IdIn(victim))))
         {
             return;
         }
@@ -141,5 +141,5 @@ internal sealed class FoundingNemesis(World world, Founding founding, DiscoveryF
 
     private static NodeId IdOf(Seeker seeker) => new((uint)seeker.Machine.Number);
 
-    private NodeId IdIn(Seeker seeker) => world.Founders.Voters.FirstOrDefault(member => member.Name == seeker.Name)?.Id ?? NodeId.None;
+    private NodeId IdIn(Seeker seeker) => world.InitialMembers.Voters.FirstOrDefault(member => member.Name == seeker.Name)?.Id ?? NodeId.None;
 }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Disk;
@@ -158,12 +159,12 @@ internal sealed class Seeker
         string url = Founding.ClientAddressOf(Machine);
         ulong life = _random.NextBits();
         _search = new PeerDiscovery(Name, Machine.Address, life, _world.Profile.Machines);
-        PeerInfo self = new() { Name = Name, Stage = NodeStage.Unknown, Life = life, PeerAddress = Machine.Address, ClientAddress = url };
+        PeerInfo self = new() { Name = Name, Stage = NodeStage.Unknown, Incarnation = life, PeerAddress = Machine.Address, ClientAddress = url };
         _course = new BootstrapState(self, _search, identity, given: null);
         _desk = new FoundingDesk(new PeerIdentity(ClusterId.None, NodeId.None, Name, url, Machine.Address), _course);
         _world.Trace.Tell(
             $"{Name} starts, and has {(identity is null ? "an empty disk" : $"on its disk: {PlainWords.Of(identity.State)} in cluster {identity.Cluster}")}");
-        if (_course.Founders is not null)
+        if (_course.InitialMembers is not null)
         {
             _world.Invariants.Saw("founder resumed its founding", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
             Form();
@@ -227,8 +228,8 @@ internal sealed class Seeker
     private void AskAll(string[] shown, string trouble)
     {
         int life = Life;
-        ImmutableArray<string> addresses = _search!.AddressesToAsk(shown);
-        SearchAnswer[] answers = new SearchAnswer[addresses.Length];
+        ImmutableArray<string> addresses = _search!.AddressesToProbe(shown);
+        ProbeResult[] answers = new ProbeResult[addresses.Length];
         int open = addresses.Length;
         if (open == 0)
         {
@@ -250,29 +251,29 @@ internal sealed class Seeker
         }
     }
 
-    private void Conclude(SearchAnswer[] answers, string[] shown, string trouble)
+    private void Conclude(ProbeResult[] answers, string[] shown, string trouble)
     {
-        SearchStep step = _search!.Conclude(answers, shown, trouble, Machine.NowMs);
+        DiscoveryStep step = _search!.CompleteRound(answers, shown, trouble, Machine.NowMs);
         if (step.Detail != _detail)
         {
             _detail = step.Detail;
             _world.Trace.Tell($"{Name}: {step.Detail}");
         }
 
-        _clients = step.Action == SearchAction.Join ? step.Clients : _clients;
+        _clients = step.Action == DiscoveryAction.Join ? step.Clients : _clients;
         In(_random.Between(MinPauseUs, MaxPauseUs), BeginRound);
-        switch (_course!.Follow(step))
+        switch (_course!.Handle(step))
         {
-            case CourseAction.Form:
+            case BootstrapTransition.Start:
                 _founding.BecameFirm(this);
                 Form();
                 break;
-            case CourseAction.EndFormation:
+            case BootstrapTransition.Abort:
                 _desk!.Formation = null;
-                _course.FormationEnded();
+                _course.BootstrapAborted();
                 _world.Invariants.Saw("founding abandoned before it was done");
                 break;
-            case CourseAction.Join:
+            case BootstrapTransition.Join:
                 Join();
                 break;
             default:
@@ -300,7 +301,7 @@ internal sealed class Seeker
 
     private void Form()
     {
-        BootstrapProtocol formation = new(Name, _course!.Founders!, _directory!.Identity, _random.NextBits);
+        BootstrapProtocol formation = new(Name, _course!.InitialMembers!, _directory!.Identity, _random.NextBits);
         _desk!.Formation = formation;
         Drive();
         foreach (Member other in formation.Others)
@@ -387,7 +388,7 @@ internal sealed class Seeker
         _course!.IdentityWritten(identity);
         _world.Trace.Tell(
             $"{Name} has on its disk: {PlainWords.Of(identity.State)} in cluster {identity.Cluster}: "
-            + $"{string.Join(", ", identity.Founders.Voters.Select(member => $"{member.Id}={member.Name}"))}");
+            + $"{string.Join(", ", identity.InitialMembers.Voters.Select(member => $"{member.Id}={member.Name}"))}");
         _founding.Written(this, identity);
         PlanChange();
     }

@@ -1,8 +1,10 @@
 using RaftStore.Node;
-using RaftStore.Node.Calls;
-using RaftStore.Node.Forwarding;
 using RaftStore.Node.Loop;
+using RaftStore.Node.Reads;
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Snapshots;
+using RaftStore.Node.Writes;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
@@ -86,7 +88,7 @@ internal static class BoundRules
         Check(id, "waiting callers", input.Waiters, options.MaxWaiters);
         Check(id, "held bytes of commands", input.HeldBytes, options.MaxInputBytes);
         Check(id, "bytes of waiting frames", input.FrameBytes, InputQueue.MaxFrameBytes);
-        Check(id, "waiting questions", input.Inquiries, InputQueue.MaxInquiries);
+        Check(id, "waiting questions", input.ControlRequests, InputQueue.MaxControlRequests);
         ClusterInvariants.Check(input.Waiters == pump.Writes + pump.Reads,
             $"{id} counts {input.Waiters} waiting callers, but holds {pump.Writes} writes and {pump.Reads} reads");
         ClusterInvariants.Check(pump.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
@@ -95,7 +97,7 @@ internal static class BoundRules
     private static void CheckPump(NodeId id, LoopLoad pump)
     {
         Check(id, "groups of confirmed reads", pump.ConfirmedGroups, ReadPath.MaxConfirmedGroups);
-        Check(id, "questions to other members", pump.Calls, PeerRpc.MaxAsked);
+        Check(id, "questions to other members", pump.PendingRpcs, PeerRpc.MaxPending);
         Check(id, "senders of forwarded writes", pump.ForwardSenders, ForwardDeduplicator.MaxSenders);
         Check(id, "bytes waiting to be logged", pump.LogBytes, MaxLogBytes);
         Check(id, "messages waiting for the disk", pump.HeldMessages, HeldMessages.MaxCount);

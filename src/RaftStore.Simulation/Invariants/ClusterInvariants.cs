@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Forwarding;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;

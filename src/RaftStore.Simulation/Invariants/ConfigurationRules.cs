@@ -28,7 +28,7 @@ internal sealed class ConfigurationRules
     }
 
     /// <summary>Called when the cluster has formed.</summary>
-    public void Founded() => Commit(0, _world.Founders);
+    public void Founded() => Commit(0, _world.InitialMembers);
 
     /// <summary>The newest configuration that any node knows to be committed, and its entry.</summary>
     public (long Index, Configuration Configuration) Committed { get; private set; }
@@ -163,7 +163,7 @@ internal sealed class ConfigurationRules
             ClusterInvariants.Check(!_neverAdded.Contains(member.Name),
                 $"entry {index} adds {member.Name}, although the caller was told that it was not added");
             bool isVoter = configuration.IsVoter(member.Id) && index > 0;
-            ClusterInvariants.Check(!isVoter || _world.Machine(member.Id) is not null || _world.Founders.IsVoter(member.Id),
+            ClusterInvariants.Check(!isVoter || _world.Machine(member.Id) is not null || _world.InitialMembers.IsVoter(member.Id),
                 $"entry {index} makes {member.Id} a voter, although it was never started");
         }
 
@@ -310,13 +310,13 @@ internal sealed class ConfigurationRules
             place--;
         }
 
-        return place < 0 ? _world.Founders : _committed.GetValueAtIndex(place);
+        return place < 0 ? _world.InitialMembers : _committed.GetValueAtIndex(place);
     }
 
     // A node that joined knows the members it was told then, until it has applied an entry with others.
     private bool IsOf(long index, Configuration configuration, NodeId holder)
     {
-        Configuration told = _world.Machine(holder)!.Identity!.Founders;
+        Configuration told = _world.Machine(holder)!.Identity!.InitialMembers;
         return AreEqual(configuration, At(index)) || (AreEqual(configuration, told) && _committed.Any(one => one.Key > index && AreEqual(one.Value, told)));
     }
 

@@ -46,8 +46,8 @@ internal sealed class FoundingRules(World world)
 
         CheckList(seeker, identity);
         ClusterInvariants.Check(
-            before is null || InitialCluster.AreEqual(before.Founders, identity.Founders),
-            $"{seeker.Name} was durably founding {Describe(before?.Founders)}, but gives that up for {Describe(identity.Founders)}");
+            before is null || InitialCluster.AreEqual(before.InitialMembers, identity.InitialMembers),
+            $"{seeker.Name} was durably founding {Describe(before?.InitialMembers)}, but gives that up for {Describe(identity.InitialMembers)}");
         ClusterInvariants.Check(
             before is not { State: BootstrapPhase.Formed } || (identity.State == BootstrapPhase.Formed && identity.Cluster == before.Cluster),
             $"{seeker.Name} was formed in cluster {before?.Cluster}, but is now {identity.State} in {identity.Cluster}");
@@ -63,7 +63,7 @@ internal sealed class FoundingRules(World world)
 
     private void CheckList(Seeker seeker, NodeIdentity identity)
     {
-        Configuration list = identity.Founders;
+        Configuration list = identity.InitialMembers;
         int expected = world.Profile.Machines;
         ClusterInvariants.Check(list.Voters.Length == expected && list.Members.Length == expected,
             $"{seeker.Name} founds a cluster of {Describe(list)}, but {expected} were expected");
@@ -80,11 +80,11 @@ internal sealed class FoundingRules(World world)
     {
         if (!_formed.TryGetValue(identity.Cluster.Value, out Founded? founded))
         {
-            _formed.Add(identity.Cluster.Value, founded = new Founded(identity.Cluster, identity.Founders));
+            _formed.Add(identity.Cluster.Value, founded = new Founded(identity.Cluster, identity.InitialMembers));
         }
 
-        ClusterInvariants.Check(InitialCluster.AreEqual(founded.List, identity.Founders),
-            $"cluster {identity.Cluster} has the founders {Describe(founded.List)}, but {name} has {Describe(identity.Founders)}");
+        ClusterInvariants.Check(InitialCluster.AreEqual(founded.List, identity.InitialMembers),
+            $"cluster {identity.Cluster} has the founders {Describe(founded.List)}, but {name} has {Describe(identity.InitialMembers)}");
         founded.Formed.Add(name);
         if (founded.HasMajority)
         {

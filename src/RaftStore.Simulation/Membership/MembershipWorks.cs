@@ -159,7 +159,7 @@ internal sealed class MembershipWorks
     // It comes back under its old name as if nothing had happened: as a founder if it was one, and later with --join.
     private void Return(SimulatedMachine lost)
     {
-        if (_world.Founders.FindByName(lost.Name) is not null)
+        if (_world.InitialMembers.FindByName(lost.Name) is not null)
         {
             FormAgain(lost.Name);
         }
@@ -171,7 +171,7 @@ internal sealed class MembershipWorks
     // Checks how founders treat a node with an empty disk, by running the product's formation protocol without a network.
     private void FormAgain(string name)
     {
-        BootstrapProtocol empty = new(name, _world.Founders, identity: null, _random.NextBits);
+        BootstrapProtocol empty = new(name, _world.InitialMembers, identity: null, _random.NextBits);
         foreach (SimulatedMachine other in _world.Machines)
         {
             if (!other.IsUp || other.Name == name || other.Identity is not { Instance: 0 } identity)
@@ -179,7 +179,7 @@ internal sealed class MembershipWorks
                 continue;
             }
 
-            BootstrapProtocol formed = new(other.Name, _world.Founders, identity, _random.NextBits);
+            BootstrapProtocol formed = new(other.Name, _world.InitialMembers, identity, _random.NextBits);
             for (int round = 0; round < 3; round++)
             {
                 formed.Receive(empty.StatusFor(other.Name), _world.Events.NowMs);

@@ -109,7 +109,7 @@ internal sealed class Operator
                 $"an operator asks {asked.Id} to make {(target.IsNone ? "another machine" : target)} lead: "
                 + $"{PlainWords.Of(outcome.Result)}{(outcome.Result == AdminResult.Done ? $", {outcome.Member}" : "")}");
             _world.Invariants.Saw("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
-            _world.Invariants.Saw("transfer failed and cleared", outcome.Result == AdminResult.NotTakenOver ? 1 : 0);
+            _world.Invariants.Saw("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
             _world.Invariants.Saw("transfer refused", outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0);
             Begin();
         }));

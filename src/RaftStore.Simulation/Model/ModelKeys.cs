@@ -1,6 +1,6 @@
 using System.Text;
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 
 namespace RaftStore.Simulation.Model;
 

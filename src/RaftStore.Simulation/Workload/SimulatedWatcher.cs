@@ -1,7 +1,7 @@
 using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;

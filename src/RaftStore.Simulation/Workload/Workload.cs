@@ -62,7 +62,7 @@ internal sealed class Workload
     {
         // If a rate is set, there are enough clients to keep it even while some wait for a machine that does not answer.
         int perMachine = _world.Profile.OperationsPerSecond == 0 ? ClientsPerMachine : 30 * ClientsPerMachine;
-        for (int i = 0; i < _world.Founders.Voters.Length * perMachine; i++)
+        for (int i = 0; i < _world.InitialMembers.Voters.Length * perMachine; i++)
         {
             SimulatedClient client = new(_world, this, i);
             _clients.Add(client);
@@ -111,7 +111,7 @@ internal sealed class Workload
 
         // A client that asked since the last check may have been answered at once; the others only by a pump that counted it.
         Waiting waiting = _waiting[machine.Number];
-        long answers = machine.Replica!.Answers;
+        long answers = machine.Replica!.ResponseCount;
         if (waiting.AnswersSeen != answers)
         {
             waiting.AnswersSeen = answers;

@@ -1,6 +1,6 @@
 using RaftStore.Kv.Store;
-using RaftStore.Node;
-using RaftStore.Node.Loop;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.StateMachine;
 using RaftStore.Simulation.Invariants;
 
 namespace RaftStore.Simulation.World;

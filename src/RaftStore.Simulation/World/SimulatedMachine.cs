@@ -1,5 +1,6 @@
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Disk;

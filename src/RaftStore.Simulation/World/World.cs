@@ -54,7 +54,7 @@ internal sealed class World
         }
 
         Found(InitialCluster.Create(Enumerable.Range(1, profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
-        foreach (Member founder in Founders.Voters)
+        foreach (Member founder in InitialMembers.Voters)
         {
             AddMachine(founder.Name);
         }
@@ -101,7 +101,7 @@ internal sealed class World
     public ClusterId Cluster { get; private set; }
 
     /// <summary>The founding members; must not be used before the founding.</summary>
-    public Configuration Founders
+    public Configuration InitialMembers
     {
         get => _founders ?? throw new InvalidOperationException("there is no cluster yet");
         private set => _founders = value;
@@ -145,7 +145,7 @@ internal sealed class World
     /// <summary>The cluster exists from now on.</summary>
     public void Found(Configuration founders, ClusterId cluster)
     {
-        Founders = founders;
+        InitialMembers = founders;
         Cluster = cluster;
         Invariants.Founded();
     }
@@ -171,9 +171,9 @@ internal sealed class World
     public void Run(long faultyMs)
     {
         Founding?.Run(RunUntil);
-        foreach (Member founder in Founding is null ? Founders.Voters : [])
+        foreach (Member founder in Founding is null ? InitialMembers.Voters : [])
         {
-            Admit(_machines[(int)founder.Id.Value - 1], new NodeIdentity(Cluster, founder.Id, founder.Name, BootstrapPhase.Formed, Founders));
+            Admit(_machines[(int)founder.Id.Value - 1], new NodeIdentity(Cluster, founder.Id, founder.Name, BootstrapPhase.Formed, InitialMembers));
         }
 
         Workload.Start();

@@ -39,7 +39,7 @@ internal static class SnapshotFiles
         return WithFile(session, file, kept =>
         {
             long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-            NewCluster plan = NewCluster.Draw(target.Name, target.Peer, (kept.Metadata.LastIncluded.Index, kept.Facts.Revision), nowMs, target.Bump)
+            NewCluster plan = NewCluster.Create(target.Name, target.Peer, (kept.Metadata.LastIncluded.Index, kept.Facts.Revision), nowMs, target.Bump)
                 ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
             PosixFileSystem files = new();
             try

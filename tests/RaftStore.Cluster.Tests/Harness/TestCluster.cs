@@ -22,7 +22,7 @@ internal sealed class TestCluster : IDisposable
     public IReadOnlyList<TestNode> Nodes { get; private set; }
 
     /// <summary>The value of <c>--cluster</c>.</summary>
-    public string Founders => string.Join(',', _founders.Select(node => $"{node.Name}={node.PeerAdvertise ?? node.PeerAddress}"));
+    public string InitialMembers => string.Join(',', _founders.Select(node => $"{node.Name}={node.PeerAdvertise ?? node.PeerAddress}"));
 
     public IReadOnlyList<string> ExtraArguments { get; }
 

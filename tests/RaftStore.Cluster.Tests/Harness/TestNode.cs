@@ -50,7 +50,7 @@ internal sealed class TestNode : IDisposable
     public IReadOnlyList<string> Arguments =>
     [
         "--name", Name, "--data", DataPath, "--listen", ClientAddress, "--peer-listen", PeerAddress,
-        .. (Joins is null ? (string[])["--cluster", _cluster.Founders] : ["--join", Joins]),
+        .. (Joins is null ? (string[])["--cluster", _cluster.InitialMembers] : ["--join", Joins]),
             .. (PeerAdvertise is null ? (string[])[] : ["--peer-advertise", PeerAdvertise]), .. _cluster.ExtraArguments,
     ];
 

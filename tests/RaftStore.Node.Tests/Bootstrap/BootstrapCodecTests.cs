@@ -1,4 +1,5 @@
 using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests.Formation;
@@ -13,7 +14,7 @@ public sealed class BootstrapCodecTests
         Sequence = 3,
         Challenge = 4,
         Echo = ulong.MaxValue,
-        Founders = InitialCluster.Create([("n2", "b:2"), ("n1", "a:1")]),
+        InitialMembers = InitialCluster.Create([("n2", "b:2"), ("n1", "a:1")]),
         Cluster = new ClusterId(9),
         IsFormed = true,
         Met = ["n2"],
@@ -25,8 +26,8 @@ public sealed class BootstrapCodecTests
         BootstrapStatus? read = BootstrapCodec.TryDecode(BootstrapCodec.Encode(Sample), out string? error);
 
         Assert.Null(error);
-        Assert.Equal(Sample with { Founders = read!.Founders, Met = read.Met }, read);
-        Assert.Equal(Sample.Founders.Voters.AsEnumerable(), read.Founders.Voters.AsEnumerable());
+        Assert.Equal(Sample with { InitialMembers = read!.InitialMembers, Met = read.Met }, read);
+        Assert.Equal(Sample.InitialMembers.Voters.AsEnumerable(), read.InitialMembers.Voters.AsEnumerable());
         Assert.Equal(Sample.Met.AsEnumerable(), read.Met.AsEnumerable());
     }
 
@@ -58,10 +59,10 @@ public sealed class BootstrapCodecTests
     {
         BootstrapStatus crowd = Sample with
         {
-            Founders = InitialCluster.Create(
-            Enumerable.Range(0, BootstrapCodec.MaxFounders + 1).Select(i => ($"n{i:00}", "a:1")))
+            InitialMembers = InitialCluster.Create(
+            Enumerable.Range(0, BootstrapCodec.MaxInitialMembers + 1).Select(i => ($"n{i:00}", "a:1")))
         };
-        BootstrapStatus longName = Sample with { From = new string('x', BootstrapCodec.MaxNameLength + 1) };
+        BootstrapStatus longName = Sample with { From = new string('x', HandshakeRules.MaxNameLength + 1) };
         BootstrapStatus noCluster = Sample with { Cluster = ClusterId.None };
 
         foreach (BootstrapStatus status in new[] { crowd, longName, noCluster })
@@ -74,14 +75,14 @@ public sealed class BootstrapCodecTests
     [Fact]
     public void Codec_LargestStatus_FitsTheLimit()
     {
-        string Name(int i) => $"{i:00}".PadRight(BootstrapCodec.MaxNameLength, 'x');
+        string Name(int i) => $"{i:00}".PadRight(HandshakeRules.MaxNameLength, 'x');
         BootstrapStatus largest = Sample with
         {
             From = Name(0),
             To = Name(1),
-            Founders = InitialCluster.Create(
-                Enumerable.Range(0, BootstrapCodec.MaxFounders).Select(i => (Name(i), new string('y', BootstrapCodec.MaxAddressLength)))),
-            Met = [.. Enumerable.Range(0, BootstrapCodec.MaxFounders).Select(Name)],
+            InitialMembers = InitialCluster.Create(
+                Enumerable.Range(0, BootstrapCodec.MaxInitialMembers).Select(i => (Name(i), new string('y', BootstrapCodec.MaxAddressLength)))),
+            Met = [.. Enumerable.Range(0, BootstrapCodec.MaxInitialMembers).Select(Name)],
         };
 
         byte[] bytes = BootstrapCodec.Encode(largest);

@@ -52,7 +52,7 @@ public sealed class BootstrapProtocolTests
         Rounds(world, 10);
 
         Assert.All(world.Machines, machine => Assert.Null(machine.Disk));
-        world["n1"].Protocol!.NoteTrouble("n3", "connection refused");
+        world["n1"].Protocol!.RecordError("n3", "connection refused");
         Assert.Equal("waiting to meet n3 (host3:7500: connection refused)", world["n1"].Report);
         Assert.Equal("waiting to meet n3 (host3:7500)", world["n2"].Report);
     }
@@ -83,7 +83,7 @@ public sealed class BootstrapProtocolTests
     {
         FormationWorld world = new(founders: 3, seed: 5);
         string[] parts = change.Split('=');
-        world["n2"].List = InitialCluster.Create(world.Founders.Voters
+        world["n2"].List = InitialCluster.Create(world.InitialMembers.Voters
             .Where(member => member.Name != parts[0])
             .Select(member => (member.Name, member.PeerAddress))
             .Append((parts[0], parts[1])));
@@ -94,7 +94,7 @@ public sealed class BootstrapProtocolTests
         Assert.Contains(expected, world["n1"].Report, StringComparison.Ordinal);
 
         world.Crash(world["n2"], writeReachedDisk: false);
-        world.Start(world["n2"], world.Founders);
+        world.Start(world["n2"], world.InitialMembers);
         Rounds(world, 10);
         AssertAllFormedTogether(world);
     }
@@ -103,12 +103,12 @@ public sealed class BootstrapProtocolTests
     public void Founder_NotOnTheOthersList_IsShownTheirList()
     {
         FormationWorld world = new(founders: 3, seed: 6);
-        Configuration longer = InitialCluster.Create([.. world.Founders.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
+        Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
         BootstrapProtocol stranger = new("n4", longer, identity: null, world.Draw);
         world.Start(world["n1"]);
 
-        stranger.Receive(world["n1"].Protocol!.AnswerFor(stranger.StatusFor("n1")), nowMs: 1);
-        stranger.Receive(world["n1"].Protocol!.AnswerFor(stranger.StatusFor("n1")), nowMs: 2);
+        stranger.Receive(world["n1"].Protocol!.ResponseTo(stranger.StatusFor("n1")), nowMs: 1);
+        stranger.Receive(world["n1"].Protocol!.ResponseTo(stranger.StatusFor("n1")), nowMs: 2);
 
         Assert.Contains("n4 lists n4=host4:7500, which n1 does not list", stranger.Describe(nowMs: 2), StringComparison.Ordinal);
         Assert.Equal(BootstrapAction.Wait, stranger.Next().Action);
@@ -175,11 +175,11 @@ public sealed class BootstrapProtocolTests
     public void EmptyNode_MeetsFormedClusterWithoutItsName_Waits()
     {
         FormationWorld world = Formed(founders: 3, seed: 9);
-        Configuration longer = InitialCluster.Create([.. world.Founders.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
+        Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
         BootstrapProtocol newcomer = new("n4", longer, identity: null, world.Draw);
         for (int i = 0; i < 3; i++)
         {
-            newcomer.Receive(world["n1"].Protocol!.AnswerFor(newcomer.StatusFor("n1")), nowMs: i);
+            newcomer.Receive(world["n1"].Protocol!.ResponseTo(newcomer.StatusFor("n1")), nowMs: i);
         }
 
         Assert.Equal(BootstrapAction.Wait, newcomer.Next().Action);
@@ -279,7 +279,7 @@ public sealed class BootstrapProtocolTests
     public void FormingFounders_GivenALongerList_DrawAnotherId()
     {
         FormationWorld world = new(founders: 4, seed: 14);
-        Configuration shorter = InitialCluster.Create(world.Founders.Voters.Take(3).Select(member => (member.Name, member.PeerAddress)));
+        Configuration shorter = InitialCluster.Create(world.InitialMembers.Voters.Take(3).Select(member => (member.Name, member.PeerAddress)));
         foreach (Machine machine in world.Machines.Take(3))
         {
             world.Start(machine, shorter);
@@ -296,7 +296,7 @@ public sealed class BootstrapProtocolTests
         Rounds(world, 12);
         AssertAllFormedTogether(world);
         Assert.NotEqual(abandoned, world["n1"].Disk!.Cluster);
-        Assert.Equal(4, world["n4"].Disk!.Founders.Voters.Length);
+        Assert.Equal(4, world["n4"].Disk!.InitialMembers.Voters.Length);
     }
 
     private static bool RunWithCrash(FormationWorld world, string name, int crashAt, bool writeReachedDisk)

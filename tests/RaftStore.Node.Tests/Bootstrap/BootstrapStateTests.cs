@@ -8,19 +8,19 @@ namespace RaftStore.Node.Tests.Formation;
 public sealed class BootstrapStateTests
 {
     private static readonly Configuration Three = InitialCluster.Create([("n1", "n1:1"), ("n2", "n2:1"), ("n3", "n3:1")]);
-    private static readonly PeerInfo Self = new() { Name = "n1", Stage = NodeStage.Unknown, Life = 11, PeerAddress = "n1:1", ClientAddress = "http://n1" };
-    private static readonly SearchStep Found = new(SearchAction.Found, "", Three);
-    private static readonly SearchStep Release = new(SearchAction.Release, "", null);
+    private static readonly PeerInfo Self = new() { Name = "n1", Stage = NodeStage.Unknown, Incarnation = 11, PeerAddress = "n1:1", ClientAddress = "http://n1" };
+    private static readonly DiscoveryStep Found = new(DiscoveryAction.Bootstrap, "", Three);
+    private static readonly DiscoveryStep Release = new(DiscoveryAction.Release, "", null);
 
     [Fact]
     public void Course_EmptyNodeSearching_ReportsItsListAndNumber()
     {
         BootstrapState course = new(Self, Search(), identity: null, given: null);
 
-        PeerInfo said = course.Introduce("n2", "n2:1", 0);
+        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
 
-        Assert.Equal((NodeStage.Searching, 3, false), (said.Stage, said.Expect, said.IsFirm));
-        Assert.Null(course.Founders);
+        Assert.Equal((NodeStage.Discovering, 3, false), (said.Stage, said.Expect, said.IsFirm));
+        Assert.Null(course.InitialMembers);
     }
 
     [Fact]
@@ -28,14 +28,14 @@ public sealed class BootstrapStateTests
     {
         BootstrapState course = new(Self, Search(), identity: null, given: null);
 
-        Assert.Equal(CourseAction.Form, course.Follow(Found));
-        Assert.Equal(CourseAction.GoOn, course.Follow(Found));
-        Assert.Equal(CourseAction.EndFormation, course.Follow(Release));
-        course.FormationEnded();
+        Assert.Equal(BootstrapTransition.Start, course.Handle(Found));
+        Assert.Equal(BootstrapTransition.None, course.Handle(Found));
+        Assert.Equal(BootstrapTransition.Abort, course.Handle(Release));
+        course.BootstrapAborted();
 
-        Assert.Null(course.Founders);
-        Assert.Equal(NodeStage.Searching, course.Introduce("n2", "n2:1", 0).Stage);
-        Assert.Equal(CourseAction.Form, course.Follow(Found));
+        Assert.Null(course.InitialMembers);
+        Assert.Equal(NodeStage.Discovering, course.RespondToProbe("n2", "n2:1", 0).Stage);
+        Assert.Equal(BootstrapTransition.Start, course.Handle(Found));
     }
 
     [Fact]
@@ -43,16 +43,16 @@ public sealed class BootstrapStateTests
     {
         PeerDiscovery search = Search();
         BootstrapState course = new(Self, search, identity: null, given: null);
-        course.Follow(Found);
+        course.Handle(Found);
         course.IdentityWritten(Forming());
-        course.Follow(Release);
-        course.FormationEnded();
+        course.Handle(Release);
+        course.BootstrapAborted();
 
-        SearchStep next = search.Conclude([], [], "", 0);
+        DiscoveryStep next = search.CompleteRound([], [], "", 0);
 
-        Assert.Equal(SearchAction.Found, next.Action);
-        Assert.True(InitialCluster.AreEqual(Three, next.Founders!));
-        Assert.Equal(CourseAction.Form, course.Follow(next));
+        Assert.Equal(DiscoveryAction.Bootstrap, next.Action);
+        Assert.True(InitialCluster.AreEqual(Three, next.InitialMembers!));
+        Assert.Equal(BootstrapTransition.Start, course.Handle(next));
     }
 
     [Fact]
@@ -61,11 +61,11 @@ public sealed class BootstrapStateTests
         PeerDiscovery search = Search();
         BootstrapState course = new(Self, search, Forming(), given: null);
 
-        PeerInfo said = course.Introduce("n2", "n2:1", 0);
+        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
 
         Assert.Equal((NodeStage.Forming, true), (said.Stage, said.IsFirm));
-        Assert.True(InitialCluster.AreEqual(Three, said.Founders!));
-        Assert.Equal(SearchAction.Found, search.Conclude([], [], "", 0).Action);
+        Assert.True(InitialCluster.AreEqual(Three, said.InitialMembers!));
+        Assert.Equal(DiscoveryAction.Bootstrap, search.CompleteRound([], [], "", 0).Action);
     }
 
     [Fact]
@@ -73,22 +73,22 @@ public sealed class BootstrapStateTests
     {
         Configuration other = InitialCluster.Create([("n1", "n1:1"), ("n4", "n4:1")]);
 
-        Assert.Same(other, new BootstrapState(Self, search: null, Forming(), other).Founders);
-        Assert.True(InitialCluster.AreEqual(Three, new BootstrapState(Self, search: null, Forming() with { State = BootstrapPhase.Formed }, other).Founders!));
+        Assert.Same(other, new BootstrapState(Self, search: null, Forming(), other).InitialMembers);
+        Assert.True(InitialCluster.AreEqual(Three, new BootstrapState(Self, search: null, Forming() with { State = BootstrapPhase.Formed }, other).InitialMembers!));
     }
 
     [Fact]
     public void Course_Joining_AsksOnceWithItsInstance()
     {
         BootstrapState course = new(Self, Search(), identity: null, given: null);
-        SearchStep join = new(SearchAction.Join, "", null, ["http://n2"]);
+        DiscoveryStep join = new(DiscoveryAction.Join, "", null, ["http://n2"]);
 
-        Assert.Equal(CourseAction.Join, course.Follow(join));
+        Assert.Equal(BootstrapTransition.Join, course.Handle(join));
         course.Joining(77);
 
-        PeerInfo said = course.Introduce("n2", "n2:1", 0);
+        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
         Assert.Equal((NodeStage.Joining, 77UL), (said.Stage, said.Instance));
-        Assert.Equal(CourseAction.GoOn, course.Follow(join));
+        Assert.Equal(BootstrapTransition.None, course.Handle(join));
     }
 
     [Fact]
@@ -96,9 +96,9 @@ public sealed class BootstrapStateTests
     {
         BootstrapState course = new(Self, Search(), Forming() with { State = BootstrapPhase.Formed }, given: null);
 
-        course.Entered(new ClusterId(5), new NodeId(1));
+        course.BecameMember(new ClusterId(5), new NodeId(1));
 
-        PeerInfo said = course.Introduce("n2", "n2:1", 0);
+        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
         Assert.Equal((NodeStage.Formed, new ClusterId(5), new NodeId(1), "http://n1"), (said.Stage, said.Cluster, said.Id, said.ClientAddress));
     }
 

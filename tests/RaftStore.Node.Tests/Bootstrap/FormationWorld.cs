@@ -15,11 +15,11 @@ internal sealed class FormationWorld
     public FormationWorld(int founders, int seed)
     {
         _random = new Random(seed);
-        Founders = InitialCluster.Create(Enumerable.Range(1, founders).Select(i => ($"n{i}", $"host{i}:7500")));
-        Machines = [.. Founders.Voters.Select(member => new Machine(member.Name))];
+        InitialMembers = InitialCluster.Create(Enumerable.Range(1, founders).Select(i => ($"n{i}", $"host{i}:7500")));
+        Machines = [.. InitialMembers.Voters.Select(member => new Machine(member.Name))];
     }
 
-    public Configuration Founders { get; }
+    public Configuration InitialMembers { get; }
 
     public IReadOnlyList<Machine> Machines { get; }
 
@@ -31,7 +31,7 @@ internal sealed class FormationWorld
     public ulong Draw() => (ulong)_random.NextInt64();
 
     public void Start(Machine machine, Configuration? list = null) =>
-        machine.Protocol = new BootstrapProtocol(machine.Name, list ?? machine.List ?? Founders, machine.Disk, Draw);
+        machine.Protocol = new BootstrapProtocol(machine.Name, list ?? machine.List ?? InitialMembers, machine.Disk, Draw);
 
     /// <summary>Kills a process. If it was writing an identity, the disk has either the old or the new one.</summary>
     public void Crash(Machine machine, bool writeReachedDisk)

@@ -25,7 +25,7 @@ public sealed class PeerDiscoveryTests
         world.RunUntilSettled(node => world.Names);
 
         Assert.Equal([true, true, true, false, false], world.Nodes.Select(node => node.Formed is not null));
-        Assert.All(world.Nodes.Skip(3), node => Assert.Equal(SearchAction.Join, node.Last!.Action));
+        Assert.All(world.Nodes.Skip(3), node => Assert.Equal(DiscoveryAction.Join, node.Last!.Action));
     }
 
     [Fact]
@@ -35,7 +35,7 @@ public sealed class PeerDiscoveryTests
 
         world.Run(steps: 500, node => world.Names);
 
-        Assert.All(world.Nodes, node => Assert.Equal(SearchAction.Wait, node.Last!.Action));
+        Assert.All(world.Nodes, node => Assert.Equal(DiscoveryAction.Wait, node.Last!.Action));
         Assert.StartsWith("found 2 of 3: n1 (n1:1), n2 (n2:1)", world.Nodes[0].Last!.Detail, StringComparison.Ordinal);
     }
 
@@ -46,7 +46,7 @@ public sealed class PeerDiscoveryTests
 
         world.Run(steps: 1000, node => [.. world.Names, "n9"]);
 
-        Assert.All(world.Nodes, node => Assert.Equal(SearchAction.Wait, node.Last!.Action));
+        Assert.All(world.Nodes, node => Assert.Equal(DiscoveryAction.Wait, node.Last!.Action));
         Assert.Contains("n9:1 does not answer", world.Nodes[0].Last!.Detail, StringComparison.Ordinal);
     }
 
@@ -56,9 +56,9 @@ public sealed class PeerDiscoveryTests
         PeerDiscovery search = new("n4", "n4:1", life: 4, expect: 3);
         PeerInfo member = Sighting("n1", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n1" };
 
-        SearchStep step = Round(search, new SearchAnswer("n1:1", member, ""), new SearchAnswer("n2:1", null, "refused"));
+        DiscoveryStep step = Round(search, new ProbeResult("n1:1", member, ""), new ProbeResult("n2:1", null, "refused"));
 
-        Assert.Equal((SearchAction.Join, "http://n1"), (step.Action, Assert.Single(step.Clients)));
+        Assert.Equal((DiscoveryAction.Join, "http://n1"), (step.Action, Assert.Single(step.Clients)));
     }
 
     [Fact]
@@ -66,12 +66,12 @@ public sealed class PeerDiscoveryTests
     {
         PeerDiscovery search = new("n4", "n4:1", life: 4, expect: 0);
 
-        SearchStep step = Round(
+        DiscoveryStep step = Round(
             search,
-            new SearchAnswer("n1:1", Sighting("n1", NodeStage.Formed) with { Cluster = new ClusterId(7) }, ""),
-            new SearchAnswer("n2:1", Sighting("n2", NodeStage.Formed) with { Cluster = new ClusterId(8) }, ""));
+            new ProbeResult("n1:1", Sighting("n1", NodeStage.Formed) with { Cluster = new ClusterId(7) }, ""),
+            new ProbeResult("n2:1", Sighting("n2", NodeStage.Formed) with { Cluster = new ClusterId(8) }, ""));
 
-        Assert.Equal(SearchAction.Wait, step.Action);
+        Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains("different clusters", step.Detail, StringComparison.Ordinal);
     }
 
@@ -82,16 +82,16 @@ public sealed class PeerDiscoveryTests
     public void Search_DuplicateNameOrOtherNumber_FoundsNothing(string second, int expect, string third, string said)
     {
         PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 3);
-        SearchAnswer[] answers =
+        ProbeResult[] answers =
         [
-            new("a:1", Sighting(second, NodeStage.Searching) with { Life = 12, Expect = expect }, ""),
-            new("b:1", Sighting(third, NodeStage.Searching) with { Life = 13 }, ""),
+            new("a:1", Sighting(second, NodeStage.Discovering) with { Incarnation = 12, Expect = expect }, ""),
+            new("b:1", Sighting(third, NodeStage.Discovering) with { Incarnation = 13 }, ""),
         ];
 
-        SearchStep step = Round(search, answers);
+        DiscoveryStep step = Round(search, answers);
         step = Round(search, answers);
 
-        Assert.Equal(SearchAction.Wait, step.Action);
+        Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains(said, step.Detail, StringComparison.Ordinal);
     }
 
@@ -101,19 +101,19 @@ public sealed class PeerDiscoveryTests
     {
         PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 2);
         Configuration choice = InitialCluster.Create([("n1", "n1:1"), ("n2", "n2:1")]);
-        SearchAnswer second = new("n2:1", Sighting("n2", NodeStage.Searching) with { Expect = 2, Founders = choice }, "");
-        SearchAnswer member = new("n5:1", Sighting("n5", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n5" }, "");
+        ProbeResult second = new("n2:1", Sighting("n2", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
+        ProbeResult member = new("n5:1", Sighting("n5", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n5" }, "");
         Round(search, second);
-        Assert.Equal(SearchAction.Found, Round(search, second).Action);
-        Assert.Equal(SearchAction.Release, Round(search, second, member).Action);
+        Assert.Equal(DiscoveryAction.Bootstrap, Round(search, second).Action);
+        Assert.Equal(DiscoveryAction.Release, Round(search, second, member).Action);
 
-        Assert.Contains("n5:1", search.AddressesToAsk(["n2:1"]));
-        SearchStep step = search.Conclude([second, new SearchAnswer("n5:1", null, "no answer in time")], ["n2:1"], "", 0);
-        Assert.Equal(SearchAction.Wait, step.Action);
+        Assert.Contains("n5:1", search.AddressesToProbe(["n2:1"]));
+        DiscoveryStep step = search.CompleteRound([second, new ProbeResult("n5:1", null, "no answer in time")], ["n2:1"], "", 0);
+        Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.StartsWith("found 2 of 2: n1 (n1:1), n2 (n2:1); n5:1 does not answer", step.Detail, StringComparison.Ordinal);
 
-        search.AddressesToAsk(["n2:1"]);
-        Assert.Equal(SearchAction.Join, search.Conclude([second, member], ["n2:1"], "", 0).Action);
+        search.AddressesToProbe(["n2:1"]);
+        Assert.Equal(DiscoveryAction.Join, search.CompleteRound([second, member], ["n2:1"], "", 0).Action);
     }
 
     [Fact]
@@ -121,9 +121,9 @@ public sealed class PeerDiscoveryTests
     {
         PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 0);
 
-        SearchStep step = Round(search, new SearchAnswer("n2:1", Sighting("n2", NodeStage.Searching), ""));
+        DiscoveryStep step = Round(search, new ProbeResult("n2:1", Sighting("n2", NodeStage.Discovering), ""));
 
-        Assert.Equal(SearchAction.Wait, step.Action);
+        Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains("only joins", step.Detail, StringComparison.Ordinal);
         Assert.Null(search.Answer("n2", "n2:1", 0).Choice);
     }
@@ -133,15 +133,15 @@ public sealed class PeerDiscoveryTests
     {
         PeerDiscovery search = new("n2", "n2:1", life: 2, expect: 2);
         Configuration choice = InitialCluster.Create([("n2", "n2:1"), ("n3", "n3:1")]);
-        SearchAnswer third = new("n3:1", Sighting("n3", NodeStage.Searching) with { Expect = 2, Founders = choice }, "");
+        ProbeResult third = new("n3:1", Sighting("n3", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
         Round(search, third);
 
-        search.AddressesToAsk(["n3:1"]);
+        search.AddressesToProbe(["n3:1"]);
         search.Answer("n1", "n1:1", 0);
-        SearchStep step = search.Conclude([third], ["n3:1"], "", 0);
+        DiscoveryStep step = search.CompleteRound([third], ["n3:1"], "", 0);
 
-        Assert.Equal(SearchAction.Wait, step.Action);
-        Assert.Contains("n1:1", search.AddressesToAsk(["n3:1"]));
+        Assert.Equal(DiscoveryAction.Wait, step.Action);
+        Assert.Contains("n1:1", search.AddressesToProbe(["n3:1"]));
     }
 
     /// <summary>DNS gives everybody different answers that keep changing; in the end it gives everybody the full list.</summary>
@@ -164,7 +164,7 @@ public sealed class PeerDiscoveryTests
             {
                 single++;
                 Assert.All(world.Nodes,
-                    node => Assert.True(node.Formed is not null || node.Last!.Action == SearchAction.Join || node.Fixed is not null,
+                    node => Assert.True(node.Formed is not null || node.Last!.Action == DiscoveryAction.Join || node.Fixed is not null,
                     $"seed {seed}: {node.Name} {node.Last!.Detail}"));
             }
         }
@@ -173,12 +173,12 @@ public sealed class PeerDiscoveryTests
     }
 
     private static PeerInfo Sighting(string name, NodeStage stage) =>
-        new() { Name = name, Stage = stage, Life = (ulong)name[1] * 100, PeerAddress = $"{name}:1", Expect = stage == NodeStage.Searching ? 3 : 0 };
+        new() { Name = name, Stage = stage, Incarnation = (ulong)name[1] * 100, PeerAddress = $"{name}:1", Expect = stage == NodeStage.Discovering ? 3 : 0 };
 
-    private static SearchStep Round(PeerDiscovery search, params SearchAnswer[] answers)
+    private static DiscoveryStep Round(PeerDiscovery search, params ProbeResult[] answers)
     {
         string[] shown = [.. answers.Select(answer => answer.Address)];
-        search.AddressesToAsk(shown);
-        return search.Conclude(answers, shown, "", 0);
+        search.AddressesToProbe(shown);
+        return search.CompleteRound(answers, shown, "", 0);
     }
 }

@@ -46,7 +46,7 @@ internal sealed class SearchWorld
 
     public void RunUntilSettled(Func<SearchNode, string[]> shown)
     {
-        for (int rounds = 0; rounds < 100 && !Nodes.All(node => node.Formed is not null || node.Last?.Action == SearchAction.Join); rounds++)
+        for (int rounds = 0; rounds < 100 && !Nodes.All(node => node.Formed is not null || node.Last?.Action == DiscoveryAction.Join); rounds++)
         {
             Run(100, shown);
         }
@@ -78,7 +78,7 @@ internal sealed class SearchWorld
         if (node.ToAsk is null)
         {
             node.Shown = [.. shown(node).Select(name => $"{name}:1")];
-            node.ToAsk = new Queue<string>(node.Search.AddressesToAsk(node.Shown));
+            node.ToAsk = new Queue<string>(node.Search.AddressesToProbe(node.Shown));
             node.Answers.Clear();
         }
         else if (node.ToAsk.TryDequeue(out string? address))
@@ -89,18 +89,18 @@ internal sealed class SearchWorld
                 node.Asked.Add(asked.Name);
             }
 
-            node.Answers.Add(new SearchAnswer(address, asked is null ? null : Describe(asked, node), asked is null ? "nobody" : ""));
+            node.Answers.Add(new ProbeResult(address, asked is null ? null : Describe(asked, node), asked is null ? "nobody" : ""));
         }
         else
         {
             node.ToAsk = null;
-            node.Last = node.Search.Conclude(node.Answers, node.Shown, "", nowMs: 0);
-            if (node.Firm is null && node.Last.Action == SearchAction.Found)
+            node.Last = node.Search.CompleteRound(node.Answers, node.Shown, "", nowMs: 0);
+            if (node.Firm is null && node.Last.Action == DiscoveryAction.Bootstrap)
             {
                 node.AskedBeforeFirm = [.. node.Asked];
             }
 
-            node.Firm = node.Last.Action == SearchAction.Found ? node.Last.Founders : node.Last.Action == SearchAction.Release ? node.Fixed : node.Firm;
+            node.Firm = node.Last.Action == DiscoveryAction.Bootstrap ? node.Last.InitialMembers : node.Last.Action == DiscoveryAction.Release ? node.Fixed : node.Firm;
         }
     }
 
@@ -136,8 +136,8 @@ internal sealed class SearchWorld
         PeerInfo self = new()
         {
             Name = node.Name,
-            Stage = NodeStage.Searching,
-            Life = (ulong)(Nodes.ToList().IndexOf(node) + 1),
+            Stage = NodeStage.Discovering,
+            Incarnation = (ulong)(Nodes.ToList().IndexOf(node) + 1),
             PeerAddress = $"{node.Name}:1",
             Expect = _expect
         };
@@ -153,11 +153,11 @@ internal sealed class SearchWorld
 
         if (node.Fixed is { } durable)
         {
-            return self with { Stage = NodeStage.Forming, Founders = durable, IsFirm = true };
+            return self with { Stage = NodeStage.Forming, InitialMembers = durable, IsFirm = true };
         }
 
         (Configuration? choice, bool isFirm) = node.Search.Answer(asker.Name, $"{asker.Name}:1", nowMs: 0);
-        return self with { Founders = choice, IsFirm = isFirm };
+        return self with { InitialMembers = choice, IsFirm = isFirm };
     }
 }
 
@@ -172,14 +172,14 @@ internal sealed class SearchNode(string name, PeerDiscovery search)
 
     public string[] Shown { get; set; } = [];
 
-    public List<SearchAnswer> Answers { get; } = [];
+    public List<ProbeResult> Answers { get; } = [];
 
     public HashSet<string> Asked { get; } = [];
 
     /// <summary>The nodes that it had asked when it last became firm.</summary>
     public string[] AskedBeforeFirm { get; set; } = [];
 
-    public SearchStep? Last { get; set; }
+    public DiscoveryStep? Last { get; set; }
 
     /// <summary>The list that it is forming, or null.</summary>
     public Configuration? Firm { get; set; }

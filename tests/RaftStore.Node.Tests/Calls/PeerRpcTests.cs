@@ -1,6 +1,5 @@
-using RaftStore.Node.Cluster;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Membership;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft.Protocol;
 
@@ -11,7 +10,7 @@ public sealed class PeerRpcTests
     private readonly TestCluster _cluster = new(3);
     private readonly TestNode _leader;
     private readonly TestNode _asking;
-    private ClusterStatusCall? _question;
+    private ClusterStatusRequest? _question;
 
     // The leader gets the question, but its answers are lost.
     public PeerRpcTests()
@@ -23,7 +22,7 @@ public sealed class PeerRpcTests
         {
             if (to == _leader.Id && decoder.TryDecode(from, channel, frame, out Message? message) is null)
             {
-                _question = message as ClusterStatusCall ?? _question;
+                _question = message as ClusterStatusRequest ?? _question;
             }
 
             return frame[12] != (byte)FrameKind.ClusterStatusResponse;
@@ -48,12 +47,12 @@ public sealed class PeerRpcTests
         ValueTask<ClusterView> call = _asking.Replica.DescribeClusterAsync(_cluster.NowMs + 400);
         _cluster.Settle();
 
-        Answer(new AdminReply(_leader.Id, _asking.Id, _question!.Term, _question.Id, Outcome: null));
+        Answer(new AdminResponse(_leader.Id, _asking.Id, _question!.Term, _question.Id, Outcome: null));
         _cluster.Settle();
         Assert.False(call.IsCompleted);
 
         _cluster.Filter = null;
-        Answer(new ClusterStatusReply(_leader.Id, _asking.Id, _question.Term, _question.Id,
+        Answer(new ClusterStatusResponse(_leader.Id, _asking.Id, _question.Term, _question.Id,
             new ClusterView(FromLeader: true, _leader.Id, _question.Term, 0, [])));
         _cluster.Settle();
         Assert.True(TestCluster.Result(call).FromLeader);

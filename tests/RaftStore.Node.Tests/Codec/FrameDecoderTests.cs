@@ -1,7 +1,6 @@
 using RaftStore.Kv;
-using RaftStore.Node.Cluster;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Forwarding;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 
@@ -98,7 +97,7 @@ public sealed class FrameDecoderTests
     [Fact]
     public void TryDecode_ClusterStatus_RoundTrips()
     {
-        ClusterStatusReply answer = Assert.IsType<ClusterStatusReply>(Decode(FrameSamples.Frames().Last()));
+        ClusterStatusResponse answer = Assert.IsType<ClusterStatusResponse>(Decode(FrameSamples.Frames().Last()));
 
         ClusterMemberView member = Assert.Single(answer.View!.Members);
         Assert.Equal(new ClusterMemberView(FrameSamples.Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7)), member);

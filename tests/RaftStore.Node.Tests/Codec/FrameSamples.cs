@@ -1,9 +1,6 @@
 using RaftStore.Kv;
-using RaftStore.Node.Cluster;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Corruption;
-using RaftStore.Node.Forwarding;
-using RaftStore.Node.Membership;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
@@ -49,22 +46,22 @@ internal static class FrameSamples
         yield return new ReadIndexRequest(From, To, Term, new ReadId(77));
         yield return new ReadIndexResponse(From, To, Term, new ReadId(77), -1);
         yield return new InstallSnapshotResponse(From, To, Term, new EntryId(5, 6), 4096) { IsChecking = true };
-        yield return new ClusterStatusCall(From, To, Term, 42);
-        yield return new ClusterStatusReply(From, To, Term, 42, View: null);
+        yield return new ClusterStatusRequest(From, To, Term, 42);
+        yield return new ClusterStatusResponse(From, To, Term, 42, View: null);
         yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), 2, WantsAnswer: true);
         yield return new StateRequest(From, To, Term, 3000);
-        yield return new AdminCall(From, To, Term, 43, 5000, false,
+        yield return new AdminRequest(From, To, Term, 43, 5000, false,
             new ChangeMembership(new AddLearner("n4", "h4:4", "http://c4", true, new NodeId(2), 0x1122334455667788)));
-        yield return new AdminCall(From, To, Term, 43, 5000, false, new ChangeMembership(new PromoteLearner(new NodeId(4))));
-        yield return new AdminCall(From, To, Term, 43, 5000, false, new ChangeMembership(new RemoveMember(new NodeId(4), Force: true)));
-        yield return new AdminCall(From, To, Term, 43, 5000, false, new ChangeMembership(new UpdateMember(new NodeId(4), null, "http://c5", 9)));
-        yield return new AdminCall(From, To, Term, 43, 5000, false, new TransferLeadership(NodeId.None));
-        yield return new AdminCall(From, To, Term, 43, 5000, true, new ChangeMembership(new PromoteLearner(new NodeId(4))));
-        yield return new AdminCall(From, To, Term, 43, 5000, false, new RepairState(new NodeId(4), Trusts: true));
-        yield return new AdminReply(From, To, Term, 43, new AdminOutcome(AdminResult.NameOrAddressTaken, new NodeId(2)));
-        yield return new AdminReply(From, To, Term, 43,
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new ChangeMembership(new PromoteLearner(new NodeId(4))));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new ChangeMembership(new RemoveMember(new NodeId(4), Force: true)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new ChangeMembership(new UpdateMember(new NodeId(4), null, "http://c5", 9)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new TransferLeadership(NodeId.None));
+        yield return new AdminRequest(From, To, Term, 43, 5000, true, new ChangeMembership(new PromoteLearner(new NodeId(4))));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new RepairState(new NodeId(4), Trusts: true));
+        yield return new AdminResponse(From, To, Term, 43, new AdminOutcome(AdminResult.NameOrAddressTaken, new NodeId(2)));
+        yield return new AdminResponse(From, To, Term, 43,
             new AdminOutcome(AdminResult.Repairing, new NodeId(2), new RepairStatus(RepairStage.Receiving, 7, 100, 4096)));
-        yield return new AdminReply(From, To, Term, 43, Outcome: null);
+        yield return new AdminResponse(From, To, Term, 43, Outcome: null);
     }
 
     public static IEnumerable<byte[]> Frames()
@@ -77,11 +74,11 @@ internal static class FrameSamples
         yield return Bytes(Chunk());
         yield return Bytes(Forward("x", "yz"));
         yield return Bytes(Results());
-        yield return Bytes(MessageEncoder.Encode(Cluster, new ForwardQuestion(From, To, Term, [1000, 1001]), out _));
-        yield return Bytes(Results(FrameKind.ForwardRecall));
+        yield return Bytes(MessageEncoder.Encode(Cluster, new ForwardQuery(From, To, Term, [1000, 1001]), out _));
+        yield return Bytes(Results(FrameKind.ForwardQueryResponse));
         ClusterView view = new(true, From, Term, 9,
             [new ClusterMemberView(Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7))]);
-        yield return Bytes(MessageEncoder.Encode(Cluster, new ClusterStatusReply(From, To, Term, 42, view), out _));
+        yield return Bytes(MessageEncoder.Encode(Cluster, new ClusterStatusResponse(From, To, Term, 42, view), out _));
     }
 
     public static PeerFrame Chunk()

@@ -1,5 +1,5 @@
 using RaftStore.Node.Codec;
-using RaftStore.Node.Wire;
+using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Tests.Codec;
 
@@ -25,6 +25,6 @@ public sealed class ProtobufMessagesTests
     {
         byte[] message = new byte[1_000_000];
         message.AsSpan().Fill(0x7B);
-        Assert.Null(ProtobufMessages.TryParse<AdminRequest>(message));
+        Assert.Null(ProtobufMessages.TryParse<AdminRequestRecord>(message));
     }
 }

@@ -1,4 +1,3 @@
-using RaftStore.Node.Corruption;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 

@@ -1,5 +1,4 @@
 using RaftStore.Node.Codec;
-using RaftStore.Node.Corruption;
 using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests.Divergence;

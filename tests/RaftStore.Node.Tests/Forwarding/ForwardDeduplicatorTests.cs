@@ -1,4 +1,4 @@
-using RaftStore.Node.Forwarding;
+using RaftStore.Node.Writes;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests.Forwarding;
@@ -14,7 +14,7 @@ public sealed class ForwardDeduplicatorTests
         ForwardDeduplicator gate = Leading(1);
 
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, Peer, Run + 7));
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(1, Peer, Run + 7));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(1, Peer, Run + 7));
     }
 
     [Fact]
@@ -24,7 +24,7 @@ public sealed class ForwardDeduplicatorTests
 
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, Peer, Run + 100));
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, Peer, Run + 3));
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(1, Peer, Run + 3));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(1, Peer, Run + 3));
     }
 
     [Fact]
@@ -35,7 +35,7 @@ public sealed class ForwardDeduplicatorTests
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, Peer, Run + 7));
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, new NodeId(3), Run + 7));
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, Peer, Run + Run + 7));
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(1, Peer, Run + 7));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(1, Peer, Run + 7));
     }
 
     [Fact]
@@ -44,7 +44,7 @@ public sealed class ForwardDeduplicatorTests
         ForwardDeduplicator gate = Leading(1);
 
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, Peer, Run + 200_000));
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(1, Peer, Run + 5));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(1, Peer, Run + 5));
         Assert.Equal(ForwardVerdict.New, gate.Judge(1, Peer, Run + 200_000 - 65_535));
     }
 
@@ -68,8 +68,8 @@ public sealed class ForwardDeduplicatorTests
     {
         ForwardDeduplicator gate = Leading(5);
 
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(4, Peer, Run + 1));
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(6, Peer, Run + 1));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(4, Peer, Run + 1));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(6, Peer, Run + 1));
     }
 
     [Fact]
@@ -79,9 +79,9 @@ public sealed class ForwardDeduplicatorTests
         Assert.Equal(ForwardVerdict.New, gate.Judge(5, Peer, Run + 1));
         gate.Lead(7);
 
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(5, Peer, Run + 1));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(5, Peer, Run + 1));
         Assert.Equal(ForwardVerdict.New, gate.Judge(5, Peer, Run + 2));
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(5, Peer, Run + 2));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(5, Peer, Run + 2));
     }
 
     [Fact]
@@ -93,7 +93,7 @@ public sealed class ForwardDeduplicatorTests
             gate.Lead(term);
         }
 
-        Assert.Equal(ForwardVerdict.PerhapsSeen, gate.Judge(1, Peer, Run + 1));
+        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Judge(1, Peer, Run + 1));
         Assert.Equal(ForwardVerdict.New, gate.Judge(2, Peer, Run + 1));
     }
 

@@ -1,7 +1,8 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
-using RaftStore.Node.Forwarding;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Writes;
 
 namespace RaftStore.Node.Tests.Forwarding;
 

@@ -1,4 +1,5 @@
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
@@ -20,45 +21,45 @@ public sealed class HandshakeRulesTests
     [InlineData(PeerChannel.Snapshot)]
     public void Hello_ToTheRightMember_IsAccepted(PeerChannel channel)
     {
-        HandshakeRequest hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, channel);
+        HandshakeRequest hello = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, channel);
 
-        HandshakeResponse welcome = HandshakeRules.Judge(hello, Two, Members);
+        HandshakeResponse welcome = HandshakeRules.Respond(hello, Two, Members);
 
-        Assert.Equal(HelloRefusal.None, welcome.Refusal);
+        Assert.Equal(HandshakeRefusal.None, welcome.Refusal);
         Assert.Equal(1u, welcome.Version);
         Assert.Equal("http://two", welcome.ClientAddress);
         Assert.Equal(channel, HandshakeRules.ToChannel(hello.Channel));
-        HandshakeRules.CheckWelcome(welcome, hello);
+        HandshakeRules.CheckResponse(welcome, hello);
     }
 
     public static TheoryData<string, string> Misfits => new()
     {
-        { nameof(HelloRefusal.Cluster), "cluster" },
-        { nameof(HelloRefusal.Target), "target id" },
-        { nameof(HelloRefusal.Target), "target name" },
-        { nameof(HelloRefusal.Sender), "sender id" },
-        { nameof(HelloRefusal.Sender), "sender name" },
-        { nameof(HelloRefusal.Sender), "sender is receiver" },
-        { nameof(HelloRefusal.Version), "newer version" },
-        { nameof(HelloRefusal.Version), "older version" },
-        { nameof(HelloRefusal.Malformed), "no name" },
-        { nameof(HelloRefusal.Malformed), "long name" },
-        { nameof(HelloRefusal.Malformed), "versions crossed" },
-        { nameof(HelloRefusal.Malformed), "channel" },
+        { nameof(HandshakeRefusal.Cluster), "cluster" },
+        { nameof(HandshakeRefusal.Target), "target id" },
+        { nameof(HandshakeRefusal.Target), "target name" },
+        { nameof(HandshakeRefusal.Sender), "sender id" },
+        { nameof(HandshakeRefusal.Sender), "sender name" },
+        { nameof(HandshakeRefusal.Sender), "sender is receiver" },
+        { nameof(HandshakeRefusal.Version), "newer version" },
+        { nameof(HandshakeRefusal.Version), "older version" },
+        { nameof(HandshakeRefusal.Malformed), "no name" },
+        { nameof(HandshakeRefusal.Malformed), "long name" },
+        { nameof(HandshakeRefusal.Malformed), "versions crossed" },
+        { nameof(HandshakeRefusal.Malformed), "channel" },
     };
 
     [Theory]
     [MemberData(nameof(Misfits))]
     public void Hello_Wrong_IsRefusedWithReason(string refusal, string misfit)
     {
-        HandshakeRequest hello = Spoil(HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
+        HandshakeRequest hello = Spoil(HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
 
-        HandshakeResponse welcome = HandshakeRules.Judge(hello, Two, Members);
+        HandshakeResponse welcome = HandshakeRules.Respond(hello, Two, Members);
 
         Assert.Equal(refusal, welcome.Refusal.ToString());
         Assert.NotEmpty(welcome.Reason);
         Assert.Equal(0ul, welcome.ClusterId);
-        HandshakeException e = Assert.Throws<HandshakeException>(() => HandshakeRules.CheckWelcome(welcome, hello));
+        HandshakeException e = Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(welcome, hello));
         Assert.Contains(welcome.Reason, e.Message, StringComparison.Ordinal);
     }
 
@@ -66,10 +67,10 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Hello_OfANewMemberNotKnownYet_IsAccepted()
     {
-        HandshakeRequest hello = HandshakeRules.MakeHello(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
+        HandshakeRequest hello = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
             PeerChannel.Control);
 
-        HandshakeRules.CheckWelcome(HandshakeRules.Judge(hello, Two, Members), hello);
+        HandshakeRules.CheckResponse(HandshakeRules.Respond(hello, Two, Members), hello);
         Assert.Equal("d:1", hello.PeerAddress);
     }
 
@@ -77,43 +78,43 @@ public sealed class HandshakeRulesTests
     public void Hello_OfARemovedMember_IsRefusedAsRemoved()
     {
         Configuration without = new([.. Members.Voters.Take(2)], [], [], new NodeId(4));
-        HandshakeRequest hello = HandshakeRules.MakeHello(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
+        HandshakeRequest hello = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
             PeerChannel.Control);
 
-        Assert.Equal(HelloRefusal.Removed, HandshakeRules.Judge(hello, Two, without).Refusal);
+        Assert.Equal(HandshakeRefusal.Removed, HandshakeRules.Respond(hello, Two, without).Refusal);
     }
 
     [Fact]
     public void Hello_OfAMemberWhileForming_IsAskedToRetry()
     {
-        HandshakeRequest hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
+        HandshakeRequest hello = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
 
-        Assert.Equal(HelloRefusal.Forming, HandshakeRules.Judge(hello, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null).Refusal);
+        Assert.Equal(HandshakeRefusal.Forming, HandshakeRules.Respond(hello, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null).Refusal);
     }
 
     [Fact]
     public void Hello_OfAFounder_IsAcceptedBeforeAndAfterFormation()
     {
         PeerIdentity founder = One with { Cluster = ClusterId.None, Id = NodeId.None };
-        HandshakeRequest hello = HandshakeRules.MakeFormationHello(founder, "n2");
+        HandshakeRequest hello = HandshakeRules.CreateBootstrapRequest(founder, "n2");
 
-        HandshakeRules.CheckWelcome(HandshakeRules.Judge(hello, Two, members: null), hello);
-        HandshakeRules.CheckWelcome(HandshakeRules.Judge(hello, Two, Members), hello);
+        HandshakeRules.CheckResponse(HandshakeRules.Respond(hello, Two, members: null), hello);
+        HandshakeRules.CheckResponse(HandshakeRules.Respond(hello, Two, Members), hello);
     }
 
     [Fact]
     public void Versions_NeighbouringReleases_UseTheLowerOne()
     {
-        HandshakeRequest newer = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Control) with
+        HandshakeRequest newer = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Control) with
         {
             MaxVersion = HandshakeRules.MaxVersion + 1,
             MinVersion = HandshakeRules.MaxVersion,
         };
 
-        HandshakeResponse welcome = HandshakeRules.Judge(newer, Two, Members);
+        HandshakeResponse welcome = HandshakeRules.Respond(newer, Two, Members);
 
         Assert.Equal(HandshakeRules.MaxVersion, welcome.Version);
-        HandshakeRules.CheckWelcome(welcome, newer);
+        HandshakeRules.CheckResponse(welcome, newer);
     }
 
     [Theory]
@@ -123,8 +124,8 @@ public sealed class HandshakeRulesTests
     [InlineData("version")]
     public void Welcome_FromAnotherNode_IsRefused(string misfit)
     {
-        HandshakeRequest hello = HandshakeRules.MakeHello(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
-        HandshakeResponse welcome = HandshakeRules.Judge(hello, Two, Members);
+        HandshakeRequest hello = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
+        HandshakeResponse welcome = HandshakeRules.Respond(hello, Two, Members);
         HandshakeResponse other = misfit switch
         {
             "name" => welcome with { Name = "n3" },
@@ -133,7 +134,7 @@ public sealed class HandshakeRulesTests
             _ => welcome with { Version = HandshakeRules.MaxVersion + 1 },
         };
 
-        Assert.Throws<HandshakeException>(() => HandshakeRules.CheckWelcome(other, hello));
+        Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(other, hello));
     }
 
     private static HandshakeRequest Spoil(HandshakeRequest hello, string misfit) => misfit switch
@@ -149,7 +150,7 @@ public sealed class HandshakeRulesTests
         "no name" => hello with { SenderName = "" },
         "long name" => hello with { SenderName = new string('n', 65) },
         "versions crossed" => hello with { MinVersion = hello.MaxVersion + 1 },
-        "channel" => hello with { Channel = (HelloChannel)42 },
+        "channel" => hello with { Channel = (HandshakeChannel)42 },
         _ => throw new ArgumentOutOfRangeException(nameof(misfit), misfit, "An unknown misfit."),
     };
 }

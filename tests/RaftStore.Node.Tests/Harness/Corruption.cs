@@ -6,6 +6,7 @@ using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;

@@ -26,8 +26,8 @@ internal sealed class TestCluster
     {
         Adjust = adjust ?? (options => options);
         Wal = new WalOptions { SegmentBytes = segmentBytes, MaxRetainedBytes = keptBytes };
-        Founders = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", $"http://client{i}")));
-        Nodes = [.. Founders.VoterIds.Select(id => new TestNode(this, id) { UsPerStep = usPerStep })];
+        InitialMembers = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", $"http://client{i}")));
+        Nodes = [.. InitialMembers.VoterIds.Select(id => new TestNode(this, id) { UsPerStep = usPerStep })];
         foreach (TestNode node in Nodes)
         {
             node.Start();
@@ -38,7 +38,7 @@ internal sealed class TestCluster
 
     public WalOptions Wal { get; }
 
-    public Configuration Founders { get; }
+    public Configuration InitialMembers { get; }
 
     public List<TestNode> Nodes { get; }
 

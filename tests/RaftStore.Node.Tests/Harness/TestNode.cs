@@ -1,4 +1,5 @@
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
@@ -54,7 +55,7 @@ internal sealed class TestNode : IPeerTransport
         using DataDirectory directory = DataDirectory.Open(Disk, Directory);
         if (directory.Identity is null)
         {
-            directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, _cluster.Founders));
+            directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, _cluster.InitialMembers));
         }
 
         RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, directory.Identity!, _cluster.Wal, _cluster.NowMs, () => (_cluster.NowMs * 1000)

@@ -1,4 +1,5 @@
 using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Roles;

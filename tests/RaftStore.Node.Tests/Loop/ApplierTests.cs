@@ -2,7 +2,7 @@ using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Loop;
+using RaftStore.Node.StateMachine;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 

@@ -77,7 +77,7 @@ public sealed class InputQueueTests
     public void TryAdd_TooManyQuestions_IsRefused()
     {
         int taken = 0;
-        while (_queue.TryAdd(new ClusterInquiry(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), 0)))
+        while (_queue.TryAdd(new DescribeClusterInput(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), 0)))
         {
             taken++;
         }

@@ -1,5 +1,6 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
+using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;

@@ -78,11 +78,11 @@ public sealed class NewClusterTests
     public void NewCluster_DirectoryOfANode_IsRefused()
     {
         MemoryFileSystem disk = new();
-        NewCluster plan = NewCluster.Draw("r1", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!;
+        NewCluster plan = NewCluster.Create("r1", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!;
         plan.Write(disk, Path, Store(3), term: 1);
 
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
-            () => NewCluster.Draw("r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!.Write(disk, Path, Store(3), term: 1));
+            () => NewCluster.Create("r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!.Write(disk, Path, Store(3), term: 1));
 
         Assert.Contains("r1", refusal.Message, StringComparison.Ordinal);
         Assert.NotEqual(ClusterId.None, plan.Cluster);

@@ -23,7 +23,7 @@ public sealed class SnapshotSaverTests
         }
 
         KvReader reader = node.Replica.OpenReader()!;
-        SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.Founders, LengthBytes: 0);
+        SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.InitialMembers, LengthBytes: 0);
         long nowMs = 1000;
         int waits = 0;
         SnapshotSaver saver = new(SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId), new RateLimit(10_000_000))

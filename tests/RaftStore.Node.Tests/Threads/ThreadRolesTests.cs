@@ -10,7 +10,7 @@ public sealed class ThreadRolesTests
     public ThreadRolesTests()
     {
         _roster = new ThreadRoles(() => Volatile.Read(ref _nowMs));
-        Assert.Equal(Duty.Pump, _roster.Await());
+        Assert.Equal(ThreadRole.EventLoop, _roster.Await());
     }
 
     [Fact]
@@ -27,7 +27,7 @@ public sealed class ThreadRolesTests
         Assert.True(_roster.TryBeginWriting());
         _nowMs += ThreadRoles.TakeOverMs;
 
-        Assert.Equal(Duty.Pump, _roster.Await());
+        Assert.Equal(ThreadRole.EventLoop, _roster.Await());
 
         Assert.False(_roster.TryBeginWriting());
         Assert.False(_roster.EndWriting());
@@ -39,11 +39,11 @@ public sealed class ThreadRolesTests
     [Fact]
     public async Task Await_LogOffered_GetsIt()
     {
-        Task<Duty> other = Task.Run(_roster.Await);
+        Task<ThreadRole> other = Task.Run(_roster.Await);
 
         _roster.OfferLog();
 
-        Assert.Equal(Duty.Log, await other.WaitAsync(TimeSpan.FromSeconds(30)));
+        Assert.Equal(ThreadRole.Log, await other.WaitAsync(TimeSpan.FromSeconds(30)));
         Assert.False(_roster.TryBeginWriting());
     }
 
@@ -53,14 +53,14 @@ public sealed class ThreadRolesTests
         _roster.OfferLog();
 
         Assert.False(_roster.TryBeginWriting());
-        Assert.Equal(Duty.Log, _roster.Await());
+        Assert.Equal(ThreadRole.Log, _roster.Await());
     }
 
     [Fact]
     public void TryLeaveLog_WorkLeft_Stays()
     {
         _roster.OfferLog();
-        Assert.Equal(Duty.Log, _roster.Await());
+        Assert.Equal(ThreadRole.Log, _roster.Await());
 
         Assert.False(_roster.TryLeaveLog(() => true));
         Assert.False(_roster.TryBeginWriting());
@@ -72,7 +72,7 @@ public sealed class ThreadRolesTests
         _roster.OfferLog();
         _roster.End();
 
-        Assert.Equal(Duty.Log, _roster.Await());
-        Assert.Equal(Duty.None, _roster.Await());
+        Assert.Equal(ThreadRole.Log, _roster.Await());
+        Assert.Equal(ThreadRole.None, _roster.Await());
     }
 }

@@ -64,7 +64,7 @@ public sealed class CompletionTests
         for (int i = 0; i < count; i++)
         {
             ReadWaiter waiter = _pool.Rent();
-            waiter.ResumeOn = ResumeOn.Pump;
+            waiter.ResumeOn = ResumeOn.EventLoop;
             WhenAnswered(waiter.CreateTask(), () =>
             {
                 if (Environment.CurrentManagedThreadId == pumpThread && ++here == 2)

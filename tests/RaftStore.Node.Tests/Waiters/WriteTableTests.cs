@@ -1,4 +1,5 @@
 using RaftStore.Node.Waiters;
+using RaftStore.Node.Writes;
 
 namespace RaftStore.Node.Tests.Waiters;
 

@@ -4,6 +4,7 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Fuzzing;
@@ -97,15 +98,15 @@ public sealed class RequestFuzzTests
         PeerIdentity other = new(new ClusterId(5), new NodeId(2), "n2", "http://c2", "h2:2");
         byte[][] samples =
         [
-            ProtobufMessages.Encode(HandshakeRules.MakeHello(other, members.Find(new NodeId(1))!, PeerChannel.Bulk)),
-            ProtobufMessages.Encode(HandshakeRules.MakeFormationHello(other, "n1")),
-            ProtobufMessages.Encode(HandshakeRules.MakeInquiry(other)),
+            ProtobufMessages.Encode(HandshakeRules.CreateRequest(other, members.Find(new NodeId(1))!, PeerChannel.Bulk)),
+            ProtobufMessages.Encode(HandshakeRules.CreateBootstrapRequest(other, "n1")),
+            ProtobufMessages.Encode(HandshakeRules.CreateProbe(other)),
         ];
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             46,
             samples,
             bytes => ProtobufMessages.TryParse<HandshakeRequest>(bytes) is { } hello
-                ? $"{HandshakeRules.Judge(hello, self, members).Refusal} {HandshakeRules.Judge(hello, self, null, canForm: false).Refusal}"
+                ? $"{HandshakeRules.Respond(hello, self, members).Refusal} {HandshakeRules.Respond(hello, self, null, canBootstrap: false).Refusal}"
                 : "refused").Run();
 
         Assert.True(places.Count >= 6, string.Join('\n', places));

@@ -81,7 +81,7 @@ public sealed class ClientOutputTests
             DataPath = "",
             Listen = [],
             PeerListen = "",
-            Founders = [],
+            InitialMembers = [],
             Advertise = "",
             PeerAdvertise = "",
         });

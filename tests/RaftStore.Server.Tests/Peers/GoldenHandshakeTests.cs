@@ -1,5 +1,5 @@
 using RaftStore.Node.Codec;
-using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Tests.Peers;
@@ -30,12 +30,12 @@ public sealed class GoldenHandshakeTests
         SenderName = "n1",
         TargetId = 300,
         TargetName = "n2",
-        Channel = HelloChannel.Snapshot,
+        Channel = HandshakeChannel.Snapshot,
         ClientAddress = "http://a:1",
         PeerAddress = "a:2",
     };
 
-    private static readonly HandshakeResponse RefusalSent = new() { Refusal = HelloRefusal.Removed, Reason = "gone", Name = "n2" };
+    private static readonly HandshakeResponse RefusalSent = new() { Refusal = HandshakeRefusal.Removed, Reason = "gone", Name = "n2" };
 
     private static readonly HandshakeResponse AnswerSent = new()
     {
@@ -44,12 +44,12 @@ public sealed class GoldenHandshakeTests
         NodeId = 300,
         Name = "n2",
         ClientAddress = "http://b:1",
-        Stage = HelloStage.Searching,
-        Life = 5,
+        Stage = NodeStage.Discovering,
+        Incarnation = 5,
         Instance = 6,
         PeerAddress = "b:2",
         Expect = 3,
-        Founders = [new InitialClusterMember { Name = "n1", PeerAddress = "a:2" }, new InitialClusterMember { Name = "n2", PeerAddress = "b:2" }],
+        InitialMembers = [new InitialClusterMember { Name = "n1", PeerAddress = "a:2" }, new InitialClusterMember { Name = "n2", PeerAddress = "b:2" }],
         Firm = true,
     };
 
@@ -67,8 +67,8 @@ public sealed class GoldenHandshakeTests
         Assert.Equal(HelloSent, Read<HandshakeRequest>(Hello));
         Assert.Equal(RefusalSent, Read<HandshakeResponse>(Refusal));
         HandshakeResponse answer = Read<HandshakeResponse>(Answer)!;
-        Assert.Equal(AnswerSent.Founders.AsEnumerable(), answer.Founders.AsEnumerable());
-        Assert.Equal(AnswerSent, answer with { Founders = AnswerSent.Founders });
+        Assert.Equal(AnswerSent.InitialMembers.AsEnumerable(), answer.InitialMembers.AsEnumerable());
+        Assert.Equal(AnswerSent, answer with { InitialMembers = AnswerSent.InitialMembers });
     }
 
     // A newer version may have more fields.

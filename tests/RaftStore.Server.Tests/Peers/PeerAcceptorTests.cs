@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using RaftStore.Node;
-using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Tests.Peers;
@@ -18,7 +18,7 @@ public sealed class PeerAcceptorTests
         using Socket socket = node.Connect();
 
         socket.Send(HandshakeFrames.Encode(node.HelloFrom(2, PeerChannel.Bulk)));
-        Assert.Equal(HelloRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
+        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
         socket.Send(TestFrames.Make(100, 1));
 
         Eventually.True(() => node.Received.Count == 1, "the frame is delivered");
@@ -106,10 +106,10 @@ public sealed class PeerAcceptorTests
     }
 
     [Theory]
-    [InlineData("cluster", HelloRefusal.Cluster)]
-    [InlineData("target", HelloRefusal.Target)]
-    [InlineData("sender", HelloRefusal.Sender)]
-    public void Port_WrongHello_IsRefusedWithReason(string misfit, HelloRefusal refusal)
+    [InlineData("cluster", HandshakeRefusal.Cluster)]
+    [InlineData("target", HandshakeRefusal.Target)]
+    [InlineData("sender", HandshakeRefusal.Sender)]
+    public void Port_WrongHello_IsRefusedWithReason(string misfit, HandshakeRefusal refusal)
     {
         using PeerNodeHarness node = Start();
         HandshakeRequest fitting = node.HelloFrom(2, PeerChannel.Control);
@@ -204,7 +204,7 @@ public sealed class PeerAcceptorTests
         using Socket socket = node.Connect();
         HandshakeRequest hello = node.HelloFrom(2, PeerChannel.Control) with { SenderId = 77, SenderName = "nobody", PeerAddress = "127.0.0.1:1" };
         socket.Send(HandshakeFrames.Encode(hello));
-        Assert.Equal(HelloRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
+        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
         long beganMs = Environment.TickCount64;
 
         socket.Send((byte[])[.. Enumerable.Range(0, frames).SelectMany(i => TestFrames.Make(64, i))]);
@@ -265,7 +265,7 @@ public sealed class PeerAcceptorTests
     {
         Socket socket = node.Connect();
         socket.Send(HandshakeFrames.Encode(node.HelloFrom(2, channel)));
-        Assert.Equal(HelloRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
+        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
         return socket;
     }
 

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Server.Peers;
 using RaftStore.Server.Service;
@@ -30,23 +31,23 @@ public sealed class PeerInquiryTests
         PeerInfo said = new()
         {
             Name = "n2",
-            Stage = NodeStage.Searching,
-            Life = 5,
+            Stage = NodeStage.Discovering,
+            Incarnation = 5,
             PeerAddress = "127.0.0.2:7500",
             ClientAddress = "http://127.0.0.2:7400",
             Instance = 9,
             Expect = 3,
-            Founders = InitialCluster.Create([("n1", "a:1"), ("n2", "b:2")]),
+            InitialMembers = InitialCluster.Create([("n1", "a:1"), ("n2", "b:2")]),
             IsFirm = true,
             UnservedAddresses = ["fd00::2"],
-            ExpectsAsker = true,
+            ExpectsSender = true,
         };
 
-        PeerInfo heard = Introduction.Read(Introduction.Describe(said, HandshakeRules.MaxVersion));
+        PeerInfo heard = ProbeResponse.Parse(ProbeResponse.Create(said, HandshakeRules.MaxVersion));
 
-        Assert.True(InitialCluster.AreEqual(said.Founders, heard.Founders!));
+        Assert.True(InitialCluster.AreEqual(said.InitialMembers, heard.InitialMembers!));
         Assert.Equal(said.UnservedAddresses, heard.UnservedAddresses);
-        Assert.Equal(said, heard with { Founders = said.Founders, UnservedAddresses = said.UnservedAddresses });
+        Assert.Equal(said, heard with { InitialMembers = said.InitialMembers, UnservedAddresses = said.UnservedAddresses });
     }
 
     [Fact]
@@ -74,7 +75,7 @@ public sealed class PeerInquiryTests
 
     [Theory]
     [InlineData("n4", NodeStage.Joining, 0UL, 7UL, null)]
-    [InlineData("n4", NodeStage.Searching, 0UL, 0UL, null)]
+    [InlineData("n4", NodeStage.Discovering, 0UL, 0UL, null)]
     [InlineData("n4", NodeStage.Joining, 0UL, 8UL, "a different n4")]
     [InlineData("n5", NodeStage.Joining, 0UL, 7UL, "n5 answers")]
     [InlineData("n4", NodeStage.Forming, 0UL, 0UL, "is founding its own cluster")]
@@ -82,7 +83,7 @@ public sealed class PeerInquiryTests
     [InlineData("n4", NodeStage.Formed, 2UL, 0UL, "of cluster 0000000000000002")]
     public void JudgeNew_EachAnswer_AcceptsOnlyAnEmptyNode(string name, NodeStage stage, ulong cluster, ulong instance, string? reason)
     {
-        PeerInfo found = new() { Name = name, Stage = stage, Life = 1, Cluster = new ClusterId(cluster), Instance = instance };
+        PeerInfo found = new() { Name = name, Stage = stage, Incarnation = 1, Cluster = new ClusterId(cluster), Instance = instance };
 
         string? judged = MemberReachability.JudgeNew(found, "n4", instance: 7, new ClusterId(1));
 

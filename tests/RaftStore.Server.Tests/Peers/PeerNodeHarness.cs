@@ -6,6 +6,7 @@ using RaftStore.Node;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Bootstrap;
@@ -35,7 +36,7 @@ internal sealed class PeerNodeHarness : IDisposable
         BootstrapClient formation = new(self, members, identity, _ => Assert.Fail("a formed node wrote its identity"), member => [member.PeerAddress],
             limits, sockets, NullLogger.Instance);
         _reception = new PeerAcceptor(self,
-            (_, _) => new PeerInfo { Name = me.Name, Stage = NodeStage.Formed, Life = 7, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
+            (_, _) => new PeerInfo { Name = me.Name, Stage = NodeStage.Formed, Incarnation = 7, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
             limits, sockets, NullLogger.Instance);
         _reception.Open(formation);
         _listener = listen(_reception, sockets);
@@ -146,7 +147,7 @@ internal sealed class PeerNodeHarness : IDisposable
     public HandshakeRequest HelloFrom(uint id, PeerChannel channel)
     {
         PeerIdentity sender = new(Cluster, new NodeId(id), $"n{id}", $"http://n{id}", $"127.0.0.1:{id}");
-        return HandshakeRules.MakeHello(sender, Transport.Members.Find(Transport.Self.Id)!, channel);
+        return HandshakeRules.CreateRequest(sender, Transport.Members.Find(Transport.Self.Id)!, channel);
     }
 
     /// <summary>Reads the answer to a hello.</summary>

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Peers;

@@ -15,7 +15,7 @@ public sealed class CertificateChecksTests : IDisposable
     {
         Name = "n1",
         DataPath = "",
-        Founders = [],
+        InitialMembers = [],
         Listen = [],
         PeerListen = "",
         PeerAdvertise = "n1.store.test:7500",

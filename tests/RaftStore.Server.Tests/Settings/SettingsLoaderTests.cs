@@ -20,7 +20,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal(Path.GetFullPath("data/n1"), settings.DataPath);
         Assert.Equal(["http://127.0.0.1:7400"], settings.Listen.AsEnumerable());
         Assert.Equal("127.0.0.1:7500", settings.PeerListen);
-        Assert.Equal([new Founder("n1", "127.0.0.1:7500")], settings.Founders.AsEnumerable());
+        Assert.Equal([new Founder("n1", "127.0.0.1:7500")], settings.InitialMembers.AsEnumerable());
         Assert.Equal("http://127.0.0.1:7400", settings.Advertise);
         Assert.Equal("127.0.0.1:7500", settings.PeerAdvertise);
         Assert.Equal((100, 1000, 2000, 5000),
@@ -39,7 +39,7 @@ public sealed class SettingsLoaderTests : IDisposable
 
         Assert.Equal(("n2", "/tmp/x/n2", "127.0.0.1:7502", "http://127.0.0.1:7402"),
             (settings.Name, settings.DataPath, settings.PeerAdvertise, settings.Advertise));
-        Assert.Equal(["n1", "n2", "n3"], settings.Founders.Select(founder => founder.Name));
+        Assert.Equal(["n1", "n2", "n3"], settings.InitialMembers.Select(founder => founder.Name));
     }
 
     [Fact]
@@ -65,7 +65,7 @@ public sealed class SettingsLoaderTests : IDisposable
             "--rate-limit", "7", "--connection-limit", "9");
 
         Assert.Equal(["http://0.0.0.0:80", "http://[::1]:81"], settings.Listen.AsEnumerable());
-        Assert.Equal([new Founder("a", "a.example:90"), new Founder("b", "b.example:90")], settings.Founders.AsEnumerable());
+        Assert.Equal([new Founder("a", "a.example:90"), new Founder("b", "b.example:90")], settings.InitialMembers.AsEnumerable());
         Assert.Equal(("http://b.example:80", "b.example:90", "0.0.0.0:90"), (settings.Advertise, settings.PeerAdvertise, settings.PeerListen));
         Assert.Equal(["x.example", "*"], settings.AllowedHosts.AsEnumerable());
         Assert.Equal((1000, 60_000, 120_000, 250),

@@ -47,7 +47,7 @@ internal sealed class HostCluster : IAsyncDisposable
         DataPath = PathOf(name),
         Listen = [$"http://127.0.0.1:1/{name}"],
         PeerListen = PeerAddressOf(name),
-        Founders = _founders,
+        InitialMembers = _founders,
         Advertise = $"http://clients-of-{name}",
         PeerAdvertise = PeerAddressOf(name),
         HeartbeatMs = 50,

@@ -1,5 +1,5 @@
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Watches;
 
 namespace RaftStore.Server.Tests.Watches;

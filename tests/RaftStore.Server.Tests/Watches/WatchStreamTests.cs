@@ -1,6 +1,6 @@
 using System.Net.Http.Json;
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;

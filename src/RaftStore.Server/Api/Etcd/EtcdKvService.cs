@@ -20,7 +20,7 @@ internal sealed class EtcdKvService(NodeHost host, StoreService store)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
-        ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request), isShort ? ResumeOn.Pump : ResumeOn.ThreadPool);
+        ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request), isShort ? ResumeOn.EventLoop : ResumeOn.ThreadPool);
         KvReader reader = read.Reader ?? throw RefusalOf(call, query, read.Problem!);
         RangeResponse? response = null;
         try
@@ -84,7 +84,7 @@ internal sealed class EtcdKvService(NodeHost host, StoreService store)
     public async Task<PutResponse> PutAsync(EtcdCall call, PutRequest request)
     {
         PutLease lease = CheckPut(request);
-        ChangeOutcome outcome = await store.WriteAsync(call.Service, ToCommand(request, lease), request.PrevKv ? ResumeOn.ThreadPool : ResumeOn.Pump);
+        ChangeOutcome outcome = await store.WriteAsync(call.Service, ToCommand(request, lease), request.PrevKv ? ResumeOn.ThreadPool : ResumeOn.EventLoop);
         return outcome.Problem is { } refused
             ? throw EtcdErrors.Of(refused)
             : new PutResponse { Header = host.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };

@@ -1,6 +1,6 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Watches;
 
 namespace RaftStore.Server.Api.Etcd;

@@ -6,7 +6,7 @@ using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;
 using RaftStore.Server.Watches;

@@ -2,7 +2,7 @@ using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Service;
 using RaftStore.Server.Startup;

@@ -34,7 +34,7 @@ internal sealed class KvReads(StoreService store, CommonHeaders common)
             return badNoneMatch;
         }
 
-        using ReadOutcome read = await store.ReadAsync(request.Call, request.Terms with { ReadsKeys = true }, ResumeOn.Pump);
+        using ReadOutcome read = await store.ReadAsync(request.Call, request.Terms with { ReadsKeys = true }, ResumeOn.EventLoop);
         if (TellAge(context.Response, read) is { } refused)
         {
             return refused;

@@ -82,7 +82,7 @@ internal sealed class KvWrites(StoreService store, BodyReader bodies, CommonHead
     }
 
     /// <summary>An answer with the previous value may be long, so it is written on the thread pool.</summary>
-    private static ResumeOn PlaceFor(KvRequest request) => request.WantsPrevious ? ResumeOn.ThreadPool : ResumeOn.Pump;
+    private static ResumeOn PlaceFor(KvRequest request) => request.WantsPrevious ? ResumeOn.ThreadPool : ResumeOn.EventLoop;
 
     private ValueTask<Problem?> ReadValueAsync(HttpContext context, KvRequest request)
         => context.Request.Headers.ContentEncoding is { Count: > 0 } coding && !string.Equals(coding.ToString(), "identity", StringComparison.OrdinalIgnoreCase)

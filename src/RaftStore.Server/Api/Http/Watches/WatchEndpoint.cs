@@ -2,7 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Service;
 using RaftStore.Server.Watches;

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using DotNext.Buffers;
 using RaftStore.Kv;
-using RaftStore.Node;
+using RaftStore.Node.Watches;
 using RaftStore.Server.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;

@@ -1,0 +1,48 @@
+using RaftStore.Kv;
+using RaftStore.Node.Loop;
+using RaftStore.Node.StateMachine;
+
+namespace RaftStore.Node.Jobs;
+
+/// <summary>Makes old history expire even if nobody writes. Only entries drop history or advance the cluster time, so that all nodes do the same. If no entries
+/// come, the leader appends empty ones for as long as history is due to expire. Pump thread.</summary>
+internal sealed class AutoCompactor(LoopContext context, JobProposer proposals, Applier applier) : LoopComponent
+{
+    /// <summary>Pause between two entries that only drop history. One entry makes up for at most 32 ms, so a longer pause would drop less.</summary>
+    private const int DropPauseMs = 32;
+
+    /// <summary>Shortest pause between two entries that only advance the time. History may be kept a second longer than necessary.</summary>
+    private const int TimePauseMs = 1000;
+
+    private long _seenIndex = -1;
+    private long _seenMs;
+
+    public override void Push()
+    {
+        if (applier.Last.Index != _seenIndex)
+        {
+            // An entry was just applied, and it dropped as much as an empty one would.
+            _seenIndex = applier.Last.Index;
+            _seenMs = context.NowMs;
+            return;
+        }
+
+        if (!context.IsLeader || context.Core.UnappliedBytes > 0 || applier.Store is not { } store)
+        {
+            return;
+        }
+
+        HistoryWait wait = store.HistoryWait;
+        long pauseMs = wait switch
+        {
+            HistoryWait.Nothing => long.MaxValue,
+            HistoryWait.Time => Math.Max(TimePauseMs, store.HistoryAgeLeftMs),
+            HistoryWait.Entries => DropPauseMs,
+            _ => throw new NotSupportedException($"Unknown wait {wait}."),
+        };
+        if (context.NowMs - _seenMs >= pauseMs)
+        {
+            proposals.TryProposeEmpty(makesRoom: wait == HistoryWait.Entries);
+        }
+    }
+}

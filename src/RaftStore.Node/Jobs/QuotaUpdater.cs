@@ -1,0 +1,61 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
+using RaftStore.Node.StateMachine;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Jobs;
+
+/// <summary>On the leader: keeps the setting <c>memoryQuotaBytes</c> at what the voter with the least memory can hold. Pump thread.</summary>
+/// <remarks>While a voter has not responded to this leader, the quota may fall but not rise: that voter may be the smallest.</remarks>
+internal sealed class QuotaUpdater(LoopContext context, PeerRpc calls, JobProposer proposals, Applier applier) : LoopComponent
+{
+    private const int IntervalMs = 1000;
+
+    private static readonly KvSetting Setting = KvSetting.Find("memoryQuotaBytes")!;
+
+    private readonly Dictionary<NodeId, long> _quotas = [];
+    private long _term;
+    private long _nextRoundMs = long.MinValue;
+
+    public override void Push()
+    {
+        if (context.NowMs < _nextRoundMs || context.Options.MemoryQuotaBytes == 0 || context.Rules < RulesVersion.V3 || !proposals.IsFree)
+        {
+            return;
+        }
+
+        _nextRoundMs = context.NowMs + IntervalMs;
+        if (_term != context.Core.Term)
+        {
+            _term = context.Core.Term;
+            _quotas.Clear();
+        }
+
+        Take(context.Self, context.Options.MemoryQuotaBytes);
+        foreach (NodeId member in Voters().Where(id => id != context.Self))
+        {
+            ClusterStatusRequest request = new(context.Self, member, _term, context.Ids.Next());
+            calls.Ask<ClusterStatusResponse>(request, _nextRoundMs, response => Take(member, response?.MemoryQuotaBytes ?? 0));
+        }
+    }
+
+    private IEnumerable<NodeId> Voters() => context.Core.Configuration.Members.Select(member => member.Id).Where(context.Core.Configuration.IsVoter);
+
+    private void Take(NodeId member, long quotaBytes)
+    {
+        if (quotaBytes <= 0 || applier.Store is not { } store)
+        {
+            return;
+        }
+
+        _quotas[member] = Math.Clamp(quotaBytes, Setting.Min, Setting.Max);
+        long current = store.Current.Limits.MemoryQuotaBytes;
+        long smallest = Voters().Min(voter => _quotas.GetValueOrDefault(voter, current));
+        if (smallest != current)
+        {
+            proposals.TryPropose(new SettingsCommand([new KvSettingChange(Setting, smallest)]));
+        }
+    }
+}

@@ -1,0 +1,77 @@
+namespace RaftStore.Node.Loop;
+
+/// <summary>The counters behind <see cref="NodeCounters"/>. Only the pump writes them, unless marked otherwise. Any thread may read them, perhaps slightly
+/// late.</summary>
+internal sealed class Counters
+{
+    private long _framesRefused;
+    private long _framesDroppedAtGate;
+
+    public long Proposals { get; set; }
+
+    public long AppliedBatches { get; set; }
+
+    public long AppliedEntries { get; set; }
+
+    public long ConfirmedReads { get; set; }
+
+    public long ReadRounds { get; set; }
+
+    public long ForwardedWrites { get; set; }
+
+    public long ForwardedWritesServed { get; set; }
+
+    public long RefusedWrites { get; set; }
+
+    public long TimedOutWrites { get; set; }
+
+    public long FramesSent { get; set; }
+
+    public long FramesDropped { get; set; }
+
+    public long AppendsDropped { get; set; }
+
+    public long Campaigns { get; set; }
+
+    public long LeaderChanges { get; set; }
+
+    public long SnapshotsTaken { get; set; }
+
+    public long SnapshotsFailed { get; set; }
+
+    public long SnapshotsSent { get; set; }
+
+    public long SnapshotsInstalled { get; set; }
+
+    public long SnapshotsRefused { get; set; }
+
+    /// <summary>Counts a malformed frame. Any thread may call this.</summary>
+    public void FrameRefused() => Interlocked.Increment(ref _framesRefused);
+
+    /// <summary>Counts a frame dropped because the input queue was full. Any thread may call this.</summary>
+    public void FrameDroppedAtGate() => Interlocked.Increment(ref _framesDroppedAtGate);
+
+    /// <summary>Reads all counters. Any thread may call this.</summary>
+    public NodeCounters Read(int waiters) => new(
+        Proposals,
+        AppliedBatches,
+        AppliedEntries,
+        ConfirmedReads,
+        ReadRounds,
+        ForwardedWrites,
+        ForwardedWritesServed,
+        RefusedWrites,
+        TimedOutWrites,
+        FramesSent,
+        FramesDropped + Interlocked.Read(ref _framesDroppedAtGate),
+        Interlocked.Read(ref _framesRefused),
+        AppendsDropped,
+        Campaigns,
+        LeaderChanges,
+        SnapshotsTaken,
+        SnapshotsFailed,
+        SnapshotsSent,
+        SnapshotsInstalled,
+        SnapshotsRefused,
+        waiters);
+}

@@ -1,0 +1,36 @@
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>Maps each type of input to the parts of the pump that handle it, with one lookup per input. Pump thread.</summary>
+internal sealed class InputRouter(RaftNode core)
+{
+    private readonly Dictionary<Type, Action<object>> _takers = [];
+
+    /// <summary>Sends inputs of exactly this type to <paramref name="take"/>. If several parts want the same type, they get it in the order of the
+    /// list.</summary>
+    public void Add<T>(Action<T> take)
+        where T : class
+    {
+        Action<object> taker = input => take((T)input);
+        _takers[typeof(T)] = _takers.TryGetValue(typeof(T), out Action<object>? earlier) ? earlier + taker : taker;
+    }
+
+    /// <summary>Passes an input to its parts. Messages that no part has asked for go to the core.</summary>
+    public void Take(object input)
+    {
+        if (_takers.TryGetValue(input.GetType(), out Action<object>? take))
+        {
+            take(input);
+        }
+        else if (input is Message message)
+        {
+            core.Step(message);
+        }
+        else
+        {
+            throw new NotSupportedException($"No part of the pump takes {input.GetType().Name}.");
+        }
+    }
+}

@@ -1,0 +1,101 @@
+using RaftStore.Raft.Log;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>Reads old log entries from disk for followers that need them, piece by piece, in the order in which the core asks. It has its own thread, so that
+/// neither the pump nor the log waits for it; in a simulation, the simulator calls it.</summary>
+public sealed class LogFetchWorker
+{
+    private readonly object _gate = new();
+    private readonly Queue<LogFetchRequest> _requests = new();
+    private readonly LogReader _log;
+    private readonly InputQueue _reports;
+    private bool _isStopped;
+
+    internal LogFetchWorker(LogReader log, InputQueue reports)
+    {
+        _log = log;
+        _reports = reports;
+    }
+
+    /// <summary>Entries after this one can be read.</summary>
+    internal long LogBaseIndex => _log.Base.Index;
+
+    /// <summary>True if <see cref="RunOnce"/> has something to do.</summary>
+    public bool HasWork
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _requests.Count > 0;
+            }
+        }
+    }
+
+    /// <summary>Blocks until there is work, <see cref="Stop"/> is called, or the time is up.</summary>
+    public void WaitForWork(int timeoutMs)
+    {
+        lock (_gate)
+        {
+            if (_requests.Count == 0 && !_isStopped)
+            {
+                Monitor.Wait(_gate, timeoutMs);
+            }
+        }
+    }
+
+    /// <summary>Ends every wait, now and in future.</summary>
+    public void Stop()
+    {
+        lock (_gate)
+        {
+            _isStopped = true;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    /// <summary>Reads the next piece and passes it to the pump.</summary>
+    /// <returns>False if there was nothing to read.</returns>
+    /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
+    public bool RunOnce()
+    {
+        LogFetchRequest request;
+        lock (_gate)
+        {
+            if (!_requests.TryDequeue(out request))
+            {
+                return false;
+            }
+        }
+
+        try
+        {
+            LogSlice? piece = _log.Read(request.NotAfter, request.UpTo, request.MaxBytes);
+            _reports.AddEvent(new LogFetchResponse(request, piece?.Before, piece?.Batches ?? [], _log.Base.Index));
+        }
+        catch (DataDirectoryException damage)
+        {
+            // Everything in it is applied, so a snapshot of the state can replace the damaged part.
+            _reports.AddEvent(new LogDamaged(request.UpTo, damage.Diagnosis));
+            _reports.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
+        }
+
+        return true;
+    }
+
+    /// <summary>Queues a request from the core, which makes one at a time for each follower.</summary>
+    internal void Enqueue(LogFetchRequest request)
+    {
+        lock (_gate)
+        {
+            _requests.Enqueue(request);
+            Monitor.Pulse(_gate);
+        }
+    }
+}
+
+/// <summary>Reports that this node's log is damaged on disk, somewhere before that entry.</summary>
+internal sealed record LogDamaged(long BeforeIndex, string Reason);

@@ -1,0 +1,26 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+
+namespace RaftStore.Node.Loop;
+
+/// <summary>Delays a retry at the same leader, so that a stale hint cannot cause a loop. Another leader or another term ends the pause.</summary>
+internal sealed class RetryDelay
+{
+    /// <summary>Longer than a round trip, yet unnoticeable compared with an election.</summary>
+    private const int PauseMs = 50;
+
+    private long _untilMs = long.MinValue;
+    private NodeId _leader;
+    private long _term;
+
+    public void Begin(RaftNode core, long nowMs)
+    {
+        _untilMs = nowMs + PauseMs;
+        _leader = core.Leader;
+        _term = core.Term;
+    }
+
+    public void End() => _untilMs = long.MinValue;
+
+    public bool IsOn(RaftNode core, long nowMs) => nowMs < _untilMs && core.Leader == _leader && core.Term == _term;
+}

@@ -1,0 +1,125 @@
+using System.ComponentModel;
+using ProtoBuf;
+
+namespace RaftStore.Node.Messages;
+
+/// <summary>Asks the leader of that term to change the cluster, or a member to repair itself. Exactly one action is set.</summary>
+[ProtoContract]
+public sealed record AdminRequestRecord
+{
+    /// <summary>Repeated in the answer.</summary>
+    [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
+    public ulong RequestId { get; init; }
+
+    /// <summary>How long the sender waits for the answer, in milliseconds.</summary>
+    [ProtoMember(2)]
+    public uint TimeoutMs { get; init; }
+
+    /// <summary>Add a learner.</summary>
+    [ProtoMember(3)]
+    public AddLearnerRecord? Add { get; init; }
+
+    /// <summary>Give this learner a vote.</summary>
+    [ProtoMember(4)]
+    public uint? Promote { get; init; }
+
+    /// <summary>Remove a member.</summary>
+    [ProtoMember(5)]
+    public RemoveRecord? Remove { get; init; }
+
+    /// <summary>Change a member's description.</summary>
+    [ProtoMember(6)]
+    public UpdateRecord? Update { get; init; }
+
+    /// <summary>Transfer leadership to this member; 0 picks the best one.</summary>
+    [ProtoMember(7)]
+    public uint? TransferTo { get; init; }
+
+    /// <summary>True if the leader of an earlier term was asked too, and may have done it.</summary>
+    [ProtoMember(8)]
+    public bool IsRepeated { get; init; }
+
+    /// <summary>Repair a member's state.</summary>
+    [ProtoMember(9)]
+    public RepairRecord? Repair { get; init; }
+}
+
+/// <summary>The learner to add, with the fields of a <see cref="MemberRecord"/>.</summary>
+[ProtoContract]
+public sealed record AddLearnerRecord
+{
+    /// <inheritdoc cref="MemberRecord.Name"/>
+    [ProtoMember(1), DefaultValue("")]
+    public string Name { get; init; } = "";
+
+    /// <inheritdoc cref="MemberRecord.PeerAddress"/>
+    [ProtoMember(2), DefaultValue("")]
+    public string PeerAddress { get; init; } = "";
+
+    /// <inheritdoc cref="MemberRecord.ClientAddress"/>
+    [ProtoMember(3), DefaultValue("")]
+    public string ClientAddress { get; init; } = "";
+
+    /// <inheritdoc cref="MemberRecord.AutoPromote"/>
+    [ProtoMember(4)]
+    public bool AutoPromote { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.Replaces"/>
+    [ProtoMember(5)]
+    public uint Replaces { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.Instance"/>
+    [ProtoMember(6, DataFormat = DataFormat.FixedSize)]
+    public ulong Instance { get; init; }
+}
+
+/// <summary>The member to remove.</summary>
+[ProtoContract]
+public sealed record RemoveRecord
+{
+    /// <summary>Its id.</summary>
+    [ProtoMember(1)]
+    public uint Id { get; init; }
+
+    /// <summary>Remove it even if the others may then be unable to commit.</summary>
+    [ProtoMember(2)]
+    public bool Force { get; init; }
+}
+
+/// <summary>The changes to a member; null for what stays the same.</summary>
+[ProtoContract]
+public sealed record UpdateRecord
+{
+    /// <summary>Its id.</summary>
+    [ProtoMember(1)]
+    public uint Id { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.PeerAddress"/>
+    [ProtoMember(2)]
+    public string? PeerAddress { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.ClientAddress"/>
+    [ProtoMember(3)]
+    public string? ClientAddress { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.Instance"/>
+    [ProtoMember(4, DataFormat = DataFormat.FixedSize)]
+    public ulong? Instance { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.Name"/>
+    [ProtoMember(5)]
+    public string? Name { get; init; }
+}
+
+/// <summary>The member to repair.</summary>
+[ProtoContract]
+public sealed record RepairRecord
+{
+    /// <summary>Its id.</summary>
+    [ProtoMember(1)]
+    public uint Id { get; init; }
+
+    /// <summary>Accept the member's state as it is.</summary>
+    [ProtoMember(2)]
+    public bool Trusts { get; init; }
+}

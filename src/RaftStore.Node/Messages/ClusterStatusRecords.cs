@@ -1,0 +1,124 @@
+using System.Collections.Immutable;
+using System.ComponentModel;
+using ProtoBuf;
+
+namespace RaftStore.Node.Messages;
+
+/// <summary>Asks the leader for the state of the cluster.</summary>
+[ProtoContract]
+public sealed record ClusterStatusRequestRecord
+{
+    /// <summary>Repeated in the answer.</summary>
+    [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
+    public ulong RequestId { get; init; }
+}
+
+/// <summary>The answer to a <see cref="ClusterStatusRequestRecord"/>.</summary>
+[ProtoContract]
+public sealed record ClusterStatusResponseRecord
+{
+    /// <summary>The field number of <see cref="Members"/>.</summary>
+    internal const int MembersField = 4;
+
+    /// <summary>The id from the request.</summary>
+    [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
+    public ulong RequestId { get; init; }
+
+    /// <summary>False if the receiver does not lead; the commit index and the members are not set then.</summary>
+    [ProtoMember(2)]
+    public bool IsLeader { get; init; }
+
+    /// <summary>The leader's commit index.</summary>
+    [ProtoMember(3)]
+    public long CommitIndex { get; init; }
+
+    /// <summary>Every member.</summary>
+    [ProtoMember(MembersField)]
+    public ImmutableArray<MemberStatusRecord> Members { get; init; } = [];
+
+    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the sender supports; 0 from a build that knows no versions.</summary>
+    [ProtoMember(5)]
+    public int MaxRulesVersion { get; init; }
+
+    /// <summary>The largest quota that the sender has memory for, in bytes; 0 if it does not say.</summary>
+    [ProtoMember(6)]
+    public long MemoryQuotaBytes { get; init; }
+}
+
+/// <summary>A member's state as the leader knows it; -1 means unknown.</summary>
+[ProtoContract]
+public sealed record MemberStatusRecord
+{
+    /// <summary>The member.</summary>
+    [ProtoMember(1)]
+    public MemberRecord? Member { get; init; }
+
+    /// <summary>The last entry that it has confirmed as durable.</summary>
+    [ProtoMember(2, DataFormat = DataFormat.ZigZag)]
+    public long MatchIndex { get; init; }
+
+    /// <summary>The last entry that it has applied.</summary>
+    [ProtoMember(3, DataFormat = DataFormat.ZigZag)]
+    public long AppliedIndex { get; init; }
+
+    /// <summary>Milliseconds since its last answer.</summary>
+    [ProtoMember(4, DataFormat = DataFormat.ZigZag)]
+    public long LastContactMs { get; init; }
+
+    /// <summary>Whether it has a vote.</summary>
+    [ProtoMember(5)]
+    public bool IsVoter { get; init; }
+
+    /// <summary>Whether it keeps up with the leader.</summary>
+    [ProtoMember(6)]
+    public bool IsCaughtUp { get; init; }
+
+    /// <summary>How many bytes it has of a snapshot that is being sent to it.</summary>
+    [ProtoMember(7)]
+    public long SnapshotHeldBytes { get; init; }
+
+    /// <summary>The length of that snapshot; 0 if there is none.</summary>
+    [ProtoMember(8)]
+    public long SnapshotBytes { get; init; }
+
+    /// <summary>Whether its disk is full.</summary>
+    [ProtoMember(9)]
+    public bool LacksLogSpace { get; init; }
+
+    /// <summary>Whether it is short of memory.</summary>
+    [ProtoMember(10)]
+    public bool LacksMemory { get; init; }
+}
+
+/// <summary>A <see cref="Raft.Member"/>.</summary>
+[ProtoContract]
+public sealed record MemberRecord
+{
+    /// <summary>Its id.</summary>
+    [ProtoMember(1)]
+    public uint Id { get; init; }
+
+    /// <summary>Its name.</summary>
+    [ProtoMember(2), DefaultValue("")]
+    public string Name { get; init; } = "";
+
+    /// <summary>Its peer address, host:port.</summary>
+    [ProtoMember(3), DefaultValue("")]
+    public string PeerAddress { get; init; } = "";
+
+    /// <summary>Its client URL.</summary>
+    [ProtoMember(4), DefaultValue("")]
+    public string ClientAddress { get; init; } = "";
+
+    /// <summary>The number of its data directory.</summary>
+    [ProtoMember(5, DataFormat = DataFormat.FixedSize)]
+    public ulong Instance { get; init; }
+
+    /// <summary>Whether the leader gives it a vote once it keeps up.</summary>
+    [ProtoMember(6)]
+    public bool AutoPromote { get; init; }
+
+    /// <summary>The member that it replaces when it gets a vote; 0 for none.</summary>
+    [ProtoMember(7)]
+    public uint Replaces { get; init; }
+}

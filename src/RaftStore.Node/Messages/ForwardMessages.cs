@@ -1,0 +1,61 @@
+using RaftStore.Kv;
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.Messages;
+
+/// <summary>The outcome of a forwarded command. The numbers are part of the wire format.</summary>
+internal enum ForwardOutcome : byte
+{
+    /// <summary>Committed and applied; the result follows.</summary>
+    Applied = 0,
+
+    /// <summary>The receiver does not lead in the request's term, or the entry was replaced. The command was not applied and never will be.</summary>
+    NotLeader = 1,
+
+    /// <summary>Refused before it was proposed: a queue is full.</summary>
+    Overloaded = 2,
+
+    /// <summary>Refused before it was proposed: the leader's disk is full.</summary>
+    DiskFull = 3,
+
+    /// <summary>Refused before it was proposed: the leader is shutting down.</summary>
+    ShuttingDown = 4,
+
+    /// <summary>Nobody can tell whether it was applied.</summary>
+    Unknown = 5,
+
+    /// <summary>Refused before it was proposed: the leader is short of memory.</summary>
+    LowOnMemory = 6,
+}
+
+/// <summary>One command that a follower forwards.</summary>
+/// <param name="Id">The sender's id for it, never used twice.</param>
+/// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
+/// <param name="Command">The command.</param>
+internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command);
+
+/// <summary>Commands for the leader of exactly <paramref name="Term"/>. Another node, or the same one in another term, refuses them, so a late or
+/// repeated frame does no harm.</summary>
+/// <param name="CommandBytes">The total length of the commands.</param>
+internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
+    : Message(From, To, Term);
+
+/// <summary>The outcome of one forwarded command.</summary>
+internal readonly record struct ForwardedResult(ulong Id, ForwardOutcome Outcome, KvResult Result);
+
+/// <summary>Asks the leader of <paramref name="Term"/> about commands that were forwarded to it in that term and whose answers are overdue, and
+/// perhaps lost. It uses the same connection as the commands, so that it arrives after them.</summary>
+internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnlyList<ulong> Ids) : Message(From, To, Term)
+{
+    /// <summary>Maximum number of commands in one question. Their answers, of at most 2 KiB each, must leave room for heartbeats on the control
+    /// channel.</summary>
+    public const int MaxIds = 128;
+}
+
+/// <summary>The outcomes of forwarded commands.</summary>
+internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
+{
+    /// <summary>The sender's applied index, which covers these commands. 0 if it is left out, because some member may not be able to read it.</summary>
+    public long AppliedIndex { get; init; }
+}

@@ -1,0 +1,72 @@
+using System.ComponentModel;
+using ProtoBuf;
+
+namespace RaftStore.Node.Messages;
+
+/// <summary>The first message on a connection, from the node that opened it.</summary>
+/// <remarks>Every version must be able to read this and the answer, to find out which version both support. Never remove a field or reuse its number.</remarks>
+[ProtoContract]
+public sealed record HandshakeRequest
+{
+    /// <summary>The oldest version of the peer protocol that the sender supports. The highest version that both support is used.</summary>
+    [ProtoMember(1)]
+    public uint MinVersion { get; init; }
+
+    /// <summary>The newest version that the sender supports.</summary>
+    [ProtoMember(2)]
+    public uint MaxVersion { get; init; }
+
+    /// <summary>0 on the formation channel.</summary>
+    [ProtoMember(3, DataFormat = DataFormat.FixedSize)]
+    public ulong ClusterId { get; init; }
+
+    /// <summary>0 on the formation channel.</summary>
+    [ProtoMember(4)]
+    public uint SenderId { get; init; }
+
+    /// <summary>The name of the sender.</summary>
+    [ProtoMember(5), DefaultValue("")]
+    public string SenderName { get; init; } = "";
+
+    /// <summary>The id of the node that the sender wants to reach; 0 on the formation channel.</summary>
+    [ProtoMember(6)]
+    public uint TargetId { get; init; }
+
+    /// <summary>The name of that node; an inquiry may leave it empty.</summary>
+    [ProtoMember(7), DefaultValue("")]
+    public string TargetName { get; init; } = "";
+
+    /// <summary>What the connection is for.</summary>
+    [ProtoMember(8)]
+    public HandshakeChannel Channel { get; init; }
+
+    /// <summary>The sender's client URL.</summary>
+    [ProtoMember(9), DefaultValue("")]
+    public string ClientAddress { get; init; } = "";
+
+    /// <summary>The sender's peer address, host:port. The acceptor may not know this member yet.</summary>
+    [ProtoMember(10), DefaultValue("")]
+    public string PeerAddress { get; init; } = "";
+}
+
+/// <summary>What a connection is for.</summary>
+public enum HandshakeChannel
+{
+    /// <summary>Not given.</summary>
+    Unspecified = 0,
+
+    /// <summary>As <see cref="PeerChannel.Control"/>.</summary>
+    Control = 1,
+
+    /// <summary>As <see cref="PeerChannel.Bulk"/>.</summary>
+    Bulk = 2,
+
+    /// <summary>As <see cref="PeerChannel.Snapshot"/>.</summary>
+    Snapshot = 3,
+
+    /// <summary>Founders forming their cluster. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>
+    Bootstrap = 4,
+
+    /// <summary>Asks who is there. The answer describes the acceptor and ends the connection.</summary>
+    Probe = 5,
+}

@@ -1,0 +1,147 @@
+using System.Collections.Immutable;
+using System.ComponentModel;
+using ProtoBuf;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Messages;
+
+/// <summary>The answer to a <see cref="HandshakeRequest"/>. After a refusal the connection is closed.</summary>
+[ProtoContract]
+public sealed record HandshakeResponse
+{
+    /// <summary>Why the acceptor refuses.</summary>
+    [ProtoMember(1)]
+    public HandshakeRefusal Refusal { get; init; }
+
+    /// <summary>The reason in words, for the log of the node that was refused.</summary>
+    [ProtoMember(2), DefaultValue("")]
+    public string Reason { get; init; } = "";
+
+    /// <summary>The version that was chosen; 0 in a refusal.</summary>
+    [ProtoMember(3)]
+    public uint Version { get; init; }
+
+    /// <summary>The acceptor's cluster; 0 while it is forming.</summary>
+    [ProtoMember(4, DataFormat = DataFormat.FixedSize)]
+    public ulong ClusterId { get; init; }
+
+    /// <summary>The acceptor's id; 0 while it is forming.</summary>
+    [ProtoMember(5)]
+    public uint NodeId { get; init; }
+
+    /// <summary>The acceptor's name.</summary>
+    [ProtoMember(6), DefaultValue("")]
+    public string Name { get; init; } = "";
+
+    /// <summary>The acceptor's client URL.</summary>
+    [ProtoMember(7), DefaultValue("")]
+    public string ClientAddress { get; init; } = "";
+
+    /// <summary>The acceptor's stage. This and the following fields are set only in answers to an inquiry.</summary>
+    [ProtoMember(8)]
+    public NodeStage Stage { get; init; }
+
+    /// <summary>A random number for each start of the process. It shows whether two answers with the same name come from one node or from two.</summary>
+    [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
+    public ulong Incarnation { get; init; }
+
+    /// <summary>The number of the acceptor's data directory if it is waiting to join; otherwise 0.</summary>
+    [ProtoMember(10, DataFormat = DataFormat.FixedSize)]
+    public ulong Instance { get; init; }
+
+    /// <summary>The acceptor's peer address, host:port.</summary>
+    [ProtoMember(11), DefaultValue("")]
+    public string PeerAddress { get; init; } = "";
+
+    /// <summary>How many founders the acceptor is looking for; 0 if none.</summary>
+    [ProtoMember(12)]
+    public uint Expect { get; init; }
+
+    /// <summary>The founders that the acceptor supports, sorted by name; none if it knows too few nodes.</summary>
+    [ProtoMember(13)]
+    public ImmutableArray<InitialClusterMember> InitialMembers { get; init; } = [];
+
+    /// <summary>Whether the acceptor keeps that list until the others disagree.</summary>
+    [ProtoMember(14)]
+    public bool Firm { get; init; }
+
+    /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the asker is on it.</summary>
+    [ProtoMember(15)]
+    public byte[]? Members { get; init; }
+
+    /// <inheritdoc cref="Bootstrap.PeerInfo.UnservedAddresses"/>
+    [ProtoMember(16)]
+    public ImmutableArray<string> UnservedAddresses { get; init; } = [];
+
+    /// <inheritdoc cref="Bootstrap.PeerInfo.ExpectsSender"/>
+    [ProtoMember(17)]
+    public bool ExpectsSender { get; init; }
+}
+
+/// <summary>One founder of a list.</summary>
+[ProtoContract]
+public sealed record InitialClusterMember
+{
+    /// <summary>Its name.</summary>
+    [ProtoMember(1), DefaultValue("")]
+    public string Name { get; init; } = "";
+
+    /// <summary>Its peer address, host:port.</summary>
+    [ProtoMember(2), DefaultValue("")]
+    public string PeerAddress { get; init; } = "";
+
+    /// <summary>A list in its wire format; empty for none.</summary>
+    internal static ImmutableArray<InitialClusterMember> Of(Configuration? founders) =>
+        [.. (founders?.Voters ?? []).Select(member => new InitialClusterMember { Name = member.Name, PeerAddress = member.PeerAddress })];
+}
+
+/// <summary>Why a connection is refused.</summary>
+public enum HandshakeRefusal
+{
+    /// <summary>It is not refused.</summary>
+    None = 0,
+
+    /// <summary>The hello is malformed.</summary>
+    Malformed = 1,
+
+    /// <summary>There is no version that both support.</summary>
+    Version = 2,
+
+    /// <summary>The acceptor belongs to another cluster.</summary>
+    Cluster = 3,
+
+    /// <summary>The acceptor is not the node that the sender wants to reach.</summary>
+    Target = 4,
+
+    /// <summary>The sender is not a member, or not under that name.</summary>
+    Sender = 5,
+
+    /// <summary>The acceptor has not formed its cluster yet. Try again.</summary>
+    Forming = 6,
+
+    /// <summary>The acceptor cannot take the connection now. Try again.</summary>
+    Busy = 7,
+
+    /// <summary>The sender was removed from the cluster, by a committed entry.</summary>
+    Removed = 8,
+}
+
+/// <summary>A node's stage, in the answer to an inquiry.</summary>
+public enum NodeStage
+{
+    /// <summary>The node does not say, or this version does not know the stage.</summary>
+    Unknown = 0,
+
+    /// <summary>Its directory is empty, and it is waiting to join a cluster.</summary>
+    Joining = 1,
+
+    /// <summary>Its directory is empty, and it is looking for other founders or for a cluster to join.</summary>
+    Discovering = 2,
+
+    /// <summary>It is founding a cluster with a fixed list of founders, which may already be durable.</summary>
+    Forming = 3,
+
+    /// <summary>It belongs to a formed cluster.</summary>
+    Formed = 4,
+}

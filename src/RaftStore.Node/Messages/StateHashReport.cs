@@ -1,0 +1,11 @@
+using RaftStore.Kv;
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.Messages;
+
+/// <summary>A member's state hash at an applied index.</summary>
+/// <param name="State">The index and the hash.</param>
+/// <param name="HashFormat">The version of the hash; only equal versions can be compared.</param>
+/// <param name="WantsAnswer">True if the sender asks for the receiver's hash at that index.</param>
+internal sealed record StateHashReport(NodeId From, NodeId To, long Term, StateHash State, uint HashFormat, bool WantsAnswer) : Message(From, To, Term);

@@ -1,0 +1,231 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.StateMachine;
+using RaftStore.Node.Waiters;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Node.Reads;
+
+/// <summary>Handles linearizable reads. One confirmation is under way at a time; reads that arrive meanwhile wait for the next one. A read may only use a
+/// confirmation that was requested after it arrived (thesis §6.4). Pump thread.</summary>
+internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, Applier applier) : LoopComponent
+{
+    /// <summary>Maximum number of separate groups of confirmed reads while this node catches up. After that, a new group joins the previous one and waits
+    /// for the higher index.</summary>
+    public const int MaxConfirmedGroups = 64;
+
+    private readonly List<Confirmed> _confirmed = [];
+    private readonly RevisionWaiters _revisions = new(context);
+    private readonly RetryDelay _pause = new();
+    private WaiterList<ReadWaiter> _gathering = new();
+    private WaiterList<ReadWaiter> _asked = new();
+    private ReadId? _askedId;
+
+    /// <summary>True while a confirmation is under way, so that new reads wait for the next.</summary>
+    public bool IsConfirmationUnderWay => _askedId is not null;
+
+    /// <summary>Groups of reads that wait until their index is applied.</summary>
+    public int ConfirmedGroups => _confirmed.Count;
+
+    /// <summary>Unfinished reads.</summary>
+    public int Count
+    {
+        get
+        {
+            int count = _gathering.Count + _asked.Count + _revisions.Count;
+            foreach (Confirmed confirmed in _confirmed)
+            {
+                count += confirmed.Reads.Count;
+            }
+
+            return count;
+        }
+    }
+
+    public override void Listen(InputRouter inputs) => inputs.Add<ReadWaiter>(Take);
+
+    private void Take(ReadWaiter read)
+    {
+        if (read.Revision > 0)
+        {
+            _revisions.Take(read, applier.Store?.Current.Revision ?? 0);
+            return;
+        }
+
+        if (read.DeadlineMs <= context.NowMs)
+        {
+            Finish(read, RefusalReason.TimedOut);
+            return;
+        }
+
+        if (context.Loading is not null)
+        {
+            Finish(read, RefusalReason.Loading);
+            return;
+        }
+
+        if (absence.IsLong && !read.WaitsForLeader)
+        {
+            Finish(read, RefusalReason.NoLeader);
+            return;
+        }
+
+        context.Deadlines.Add(read);
+        _gathering.Add(read);
+    }
+
+    public override void Tick()
+    {
+        foreach (ReadWaiter read in absence.GivingUp(_gathering))
+        {
+            _gathering.Remove(read);
+            Finish(read, RefusalReason.NoLeader);
+        }
+
+        // A node that stops waits for its open requests, and the revision that these want may never come.
+        if (context.Inputs.IsClosed)
+        {
+            _revisions.Refuse(RefusalReason.ShuttingDown);
+        }
+    }
+
+    /// <summary>Asks for the next confirmation if reads are waiting and none is under way.</summary>
+    public override void Push()
+    {
+        if (context.Loading is not null)
+        {
+            Refuse(RefusalReason.Loading);
+            return;
+        }
+
+        RaftNode core = context.Core;
+        if (_askedId is not null || _gathering.Count == 0 || core.Leader.IsNone || _pause.IsOn(core, context.NowMs))
+        {
+            return;
+        }
+
+        ReadId id = new((long)context.Ids.Next());
+        (_asked, _gathering) = (_gathering, _asked);
+        _askedId = id;
+        context.Counters.ReadRounds++;
+        core.ReadIndex(id);
+    }
+
+    /// <summary>Handles a confirmation: its reads may be served once <paramref name="read"/>'s index is applied.</summary>
+    public void IndexConfirmed(ConfirmedRead read)
+    {
+        if (_askedId != read.Id)
+        {
+            return;
+        }
+
+        _askedId = null;
+        if (read.Index <= applier.Last.Index)
+        {
+            FinishAll(_asked, RefusalReason.None);
+            return;
+        }
+
+        WaiterList<ReadWaiter> group;
+        if (_confirmed.Count < MaxConfirmedGroups)
+        {
+            group = _asked;
+            _asked = new WaiterList<ReadWaiter>();
+            _confirmed.Add(new Confirmed(read.Index, group));
+            return;
+        }
+
+        Confirmed last = _confirmed[^1];
+        _confirmed[^1] = last with { Index = Math.Max(last.Index, read.Index) };
+        MoveAll(_asked, last.Reads);
+    }
+
+    /// <summary>Handles a failed confirmation: its reads join the next one, which gets a new id.</summary>
+    public void IndexFailed(FailedRead read)
+    {
+        if (_askedId != read.Id)
+        {
+            return;
+        }
+
+        _askedId = null;
+        _pause.Begin(context.Core, context.NowMs);
+
+        // The older reads go first.
+        MoveAll(_gathering, _asked);
+        (_asked, _gathering) = (_gathering, _asked);
+    }
+
+    public override void Applied()
+    {
+        long appliedIndex = applier.Last.Index;
+        for (int i = _confirmed.Count - 1; i >= 0; i--)
+        {
+            if (_confirmed[i].Index <= appliedIndex)
+            {
+                FinishAll(_confirmed[i].Reads, RefusalReason.None);
+                _confirmed.RemoveAt(i);
+            }
+        }
+
+        _revisions.Applied(applier.Store!.Current.Revision);
+    }
+
+    /// <summary>Handles a read that timed out; the wheel has already removed it.</summary>
+    public void Expired(ReadWaiter read)
+    {
+        if (read.Revision > 0)
+        {
+            _revisions.Expired(read);
+            return;
+        }
+
+        RefusalReason reason = context.Core.Leader.IsNone ? RefusalReason.NoLeader : RefusalReason.TimedOut;
+        ((WaiterList<ReadWaiter>)read.List!).Remove(read);
+        Finish(read, reason);
+    }
+
+    public override void Stop() => Refuse(RefusalReason.ShuttingDown);
+
+    private void Refuse(RefusalReason reason)
+    {
+        _revisions.Refuse(reason);
+        FinishAll(_gathering, reason);
+        FinishAll(_asked, reason);
+        foreach (Confirmed confirmed in _confirmed)
+        {
+            FinishAll(confirmed.Reads, reason);
+        }
+
+        _confirmed.Clear();
+    }
+
+    private static void MoveAll(WaiterList<ReadWaiter> from, WaiterList<ReadWaiter> to)
+    {
+        while (from.RemoveFirst() is ReadWaiter read)
+        {
+            to.Add(read);
+        }
+    }
+
+    private void FinishAll(WaiterList<ReadWaiter> reads, RefusalReason reason)
+    {
+        while (reads.RemoveFirst() is ReadWaiter read)
+        {
+            Finish(read, reason);
+        }
+    }
+
+    private void Finish(ReadWaiter read, RefusalReason reason)
+    {
+        // The index is confirmed, but the state that would be read is wrong or gone.
+        reason = reason == RefusalReason.None ? context.StateRefusal : reason;
+        context.Counters.ConfirmedReads += reason == RefusalReason.None ? 1 : 0;
+        context.Deadlines.Remove(read);
+        context.ReleaseWaiter();
+        context.Completions.Add(read, reason);
+    }
+
+    private readonly record struct Confirmed(long Index, WaiterList<ReadWaiter> Reads);
+}

@@ -1,0 +1,87 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.Waiters;
+
+namespace RaftStore.Node.Reads;
+
+/// <summary>Reads that wait until this node has applied a revision, sorted by revision. If none is due in a pass, that costs only one comparison, however
+/// many are waiting. Pump thread.</summary>
+internal sealed class RevisionWaiters(LoopContext context)
+{
+    private readonly SortedSet<ReadWaiter> _waiting = new(Comparer<ReadWaiter>.Create(
+        static (left, right) => (left.Revision, left.RevisionOrder).CompareTo((right.Revision, right.RevisionOrder))));
+
+    // The lowest revision that a read is waiting for.
+    private long _leastRevision = long.MaxValue;
+    private long _order;
+
+    /// <summary>The number of waiting reads.</summary>
+    public int Count => _waiting.Count;
+
+    /// <summary>Adds a read that waits for <see cref="ReadWaiter.Revision"/>.</summary>
+    /// <param name="revision">The revision that readers see now.</param>
+    public void Take(ReadWaiter read, long revision)
+    {
+        if (context.Loading is not null)
+        {
+            Finish(read, RefusalReason.Loading);
+        }
+        else if (read.Revision <= revision)
+        {
+            Finish(read, RefusalReason.None);
+        }
+        else if (read.DeadlineMs <= context.NowMs)
+        {
+            Finish(read, RefusalReason.TimedOut);
+        }
+        else
+        {
+            read.RevisionOrder = ++_order;
+            context.Deadlines.Add(read);
+            _waiting.Add(read);
+            _leastRevision = Math.Min(_leastRevision, read.Revision);
+        }
+    }
+
+    /// <summary>Completes the reads that waited for this revision or an earlier one, because readers can see it now.</summary>
+    public void Applied(long revision)
+    {
+        while (_leastRevision <= revision)
+        {
+            ReadWaiter read = _waiting.Min!;
+            Remove(read);
+            Finish(read, RefusalReason.None);
+        }
+    }
+
+    /// <summary>Handles a read that timed out; the wheel has already removed it.</summary>
+    public void Expired(ReadWaiter read)
+    {
+        Remove(read);
+        Finish(read, RefusalReason.TimedOut);
+    }
+
+    /// <summary>Refuses all waiting reads, because the node is stopping or has no state.</summary>
+    public void Refuse(RefusalReason reason)
+    {
+        while (_waiting.Min is ReadWaiter read)
+        {
+            Remove(read);
+            Finish(read, reason);
+        }
+    }
+
+    private void Remove(ReadWaiter read)
+    {
+        _waiting.Remove(read);
+        _leastRevision = _waiting.Min?.Revision ?? long.MaxValue;
+    }
+
+    private void Finish(ReadWaiter read, RefusalReason reason)
+    {
+        // The revision is reached, but the state that would be read is wrong or gone.
+        reason = reason == RefusalReason.None ? context.StateRefusal : reason;
+        context.Deadlines.Remove(read);
+        context.ReleaseWaiter();
+        context.Completions.Add(read, reason);
+    }
+}

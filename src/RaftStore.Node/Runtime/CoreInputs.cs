@@ -1,0 +1,71 @@
+using RaftStore.Node.Loop;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Node.Runtime;
+
+/// <summary>Passes the core the time, the progress of the disk, and those messages that depend on free space. All others reach the core directly from
+/// <see cref="InputRouter"/>. Pump thread.</summary>
+internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages held) : LoopComponent
+{
+    private readonly RaftNode _core = context.Core;
+
+    /// <summary>True if this follower applies more slowly than the leader, or may not apply now. Only committed entries count: to commit the others
+    /// it may need the very entries that would be refused.</summary>
+    private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
+
+    public override void Listen(InputRouter inputs)
+    {
+        inputs.Add<AppendEntries>(Take);
+        inputs.Add<LogFinished>(Take);
+        inputs.Add<PeerChange>(Take);
+        inputs.Add<LogFetchResponse>(_core.LogFetched);
+        inputs.Add<InstallSnapshotResponse>(_core.Step);
+        inputs.Add<MemoryReport>(report => context.IsLowOnMemory = report.IsLow);
+    }
+
+    public override void Tick()
+    {
+        log.LookAtSpace();
+        _core.Capacity = new Capacity(log.HasSpace, !context.IsLowOnMemory);
+        _core.Tick(context.NowMs);
+    }
+
+    private void Take(AppendEntries append)
+    {
+        if (append.Batches.IsEmpty)
+        {
+            _core.Step(append);
+            return;
+        }
+
+        int count = HasTooMuchToApply ? 0 : log.CountThatFits(append.Batches);
+        if (count == 0)
+        {
+            // Disk space is reserved for votes, and unapplied entries are limited. The leader keeps probing until there is space again.
+            context.Counters.AppendsDropped++;
+            return;
+        }
+
+        // The leader might have sent just this first part; it will send the rest again.
+        _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
+    }
+
+    private void Take(LogFinished finished)
+    {
+        log.Finished(finished.Completion, _core);
+        held.Persisted(finished.Completion.Token, _core.Term);
+    }
+
+    private void Take(PeerChange change)
+    {
+        if (change.Channel == PeerChannel.Bulk)
+        {
+            // Opened or lost: whatever was sent while there was no connection is gone.
+            _core.PeerUnreachable(change.Peer);
+        }
+    }
+}

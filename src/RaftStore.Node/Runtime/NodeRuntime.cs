@@ -1,0 +1,335 @@
+using System.Diagnostics;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Snapshots;
+using RaftStore.Node.Threads;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Node.Runtime;
+
+/// <summary>Runs a <see cref="Replica"/> in production: two threads share the pump and the log (<see cref="ThreadRoles"/>), one handles snapshots, and one reads
+/// old entries for followers that are behind.</summary>
+public sealed class NodeRuntime : IDisposable
+{
+    /// <summary>How often the pump checks its clock when there is no input.</summary>
+    private const int PumpWaitMs = 10;
+
+    /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
+    private const int HoldMs = 10;
+
+    /// <summary>The other threads are woken when there is work. This only limits how long a bug could stay hidden.</summary>
+    private const int IdleWaitMs = 1000;
+
+    /// <summary>How long <see cref="Stop"/> waits for a disk that finishes nothing. A sync takes milliseconds, on a bad disk a second or two.</summary>
+    private const int DiskSilenceMs = 5000;
+
+    [ThreadStatic]
+    private static bool _isMainThread;
+
+    private readonly Replica _replica;
+    private readonly LogWriter _log;
+    private readonly Action<Exception> _onFatal;
+    private readonly NodeClock _clock;
+    private readonly ManualResetEventSlim _snapshotsStopped = new();
+    private readonly ThreadRoles _roster = new(static () => NodeClock.SystemMs);
+    private readonly InlinePolicy _place = new();
+    private readonly RecentClients _clients;
+    private readonly Thread _firstThread;
+    private readonly Thread _secondThread;
+    private readonly Thread _snapshotThread;
+    private readonly Thread _backlogThread;
+    private int _isFatal;
+    private int _writesFinished;
+    private volatile int _logStallMs;
+    private volatile bool _isStopping;
+    private volatile bool _isPumpOver;
+    private IdleCores? _cores;
+    private bool _isStarted;
+
+    /// <summary>Makes the threads; does not start them.</summary>
+    /// <param name="onFatal">Called once with the exception, by the thread that failed. The node does nothing more, and the process must end.</param>
+    /// <param name="clock">The node's clock; null for one that runs at the machine's speed.</param>
+    /// <param name="clients">Who sends requests; null if nobody counts them.</param>
+    public NodeRuntime(Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, RecentClients? clients = null)
+    {
+        _clients = clients ?? new RecentClients();
+        _clock = clock ?? new NodeClock();
+        _replica = replica;
+        _log = log;
+        _onFatal = onFatal;
+        _replica.SnapshotWorker.WaitUntil = timeMs =>
+        {
+            long waitMs = Math.Max(0, timeMs - _clock.NowMs);
+            return !_snapshotsStopped.Wait(TimeSpan.FromMilliseconds(waitMs))
+                ? _clock.NowMs
+                : throw new OperationCanceledException("The node is stopping; its snapshot was not finished.");
+        };
+
+        // Free the dropped state now: there is memory for only one, and the collector might act too late. Almost no objects are in use now, so this is quick.
+        _replica.SnapshotWorker.Reclaim = () => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        _firstThread = MakeThread("raftstore-1", RunDuties);
+        _secondThread = MakeThread("raftstore-2", RunDuties);
+        _snapshotThread = MakeThread("raftstore-snapshot", RunSnapshots);
+        _backlogThread = MakeThread("raftstore-backlog", RunBacklogs);
+    }
+
+    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Lowering it releases delayed writes at once.</summary>
+    public int LogStallMs
+    {
+        get => _logStallMs;
+        set => _logStallMs = value;
+    }
+
+    /// <summary>True on a thread that runs a node's pump. Code called there must not block or take long.</summary>
+    public static bool IsEventLoopThread => _isMainThread;
+
+    private bool IsFatal => Volatile.Read(ref _isFatal) != 0;
+
+    /// <summary>Starts the threads.</summary>
+    public void Start()
+    {
+        _isStarted = true;
+        _cores = new IdleCores(_place, CountRequests);
+        _firstThread.Start();
+        _secondThread.Start();
+        _snapshotThread.Start();
+        _backlogThread.Start();
+    }
+
+    /// <summary>About how many requests are pending. A stale read never is, because it is answered at once: for those, every fourth client counts.</summary>
+    private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
+
+    /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
+    /// <returns>False if the disk hangs: something is not synced, and a thread still waits for it. The process should end.</returns>
+    public bool Stop(int timeoutMs)
+    {
+        _replica.BeginShutdown();
+        if (!_isStarted)
+        {
+            return true;
+        }
+
+        long deadlineMs = NodeClock.SystemMs + timeoutMs;
+        while (_replica.Waiters > 0 && !IsFatal && NodeClock.SystemMs < deadlineMs)
+        {
+            // This happens once per process, so polling is good enough.
+            _snapshotThread.Join(1);
+        }
+
+        StopWorkers();
+        _isStopping = true;
+        _replica.EndWaiting();
+        bool haveEnded = Array.TrueForAll([_firstThread, _secondThread, _snapshotThread, _backlogThread], EndsUnlessDiskHangs);
+        _cores!.Dispose();
+        _isStarted = false;
+        return haveEnded;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        Stop(0);
+        _snapshotsStopped.Dispose();
+    }
+
+    private bool EndsUnlessDiskHangs(Thread thread)
+    {
+        // Counts waits instead of reading a clock. Otherwise, after the process was suspended, the disk would seem to hang.
+        int finished = Volatile.Read(ref _writesFinished);
+        int waits = 0;
+        while (thread != Thread.CurrentThread && !thread.Join(HoldMs))
+        {
+            if (finished != Volatile.Read(ref _writesFinished))
+            {
+                finished = Volatile.Read(ref _writesFinished);
+                waits = 0;
+            }
+            else if (++waits > DiskSilenceMs / HoldMs)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private Thread MakeThread(string name, Action run) => new(() => RunUntilFatal(run)) { Name = name, IsBackground = true };
+
+    private void RunUntilFatal(Action run)
+    {
+        try
+        {
+            run();
+        }
+        catch (Exception failure) when (failure is not OperationCanceledException || !_snapshotsStopped.IsSet)
+        {
+            Fail(failure);
+        }
+        catch (OperationCanceledException)
+        {
+            // The snapshot thread was stopped while writing. The next start deletes the unfinished file.
+        }
+    }
+
+    private void RunDuties()
+    {
+        _isMainThread = true;
+        for (ThreadRole duty = _roster.Await(); duty != ThreadRole.None; duty = _roster.Await())
+        {
+            if (duty == ThreadRole.Log || !Pump())
+            {
+                WriteLog();
+            }
+        }
+    }
+
+    /// <summary>Runs the pump until the node stops. Between two passes it also writes to the log, if that is quick.</summary>
+    /// <returns>False if the other thread has taken over the pump, and this one has the log.</returns>
+    private bool Pump()
+    {
+        while (!_isStopping && !IsFatal)
+        {
+            long startedTicks = Stopwatch.GetTimestamp();
+            _replica.ResumeMode = _place.ResumeMode;
+            _replica.RunOnce(_clock.NowMs, _clock);
+            _place.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
+            if (_log.HasWork && !WriteOrLeaveToTheOther())
+            {
+                return false;
+            }
+
+            _replica.WaitForInput(_replica.HasWork ? 0 : PumpWaitMs);
+        }
+
+        if (!IsFatal)
+        {
+            _replica.RunOnce(_clock.NowMs, _clock);
+            _replica.AbandonWaiters();
+
+            // The pump starts no more writes. The ones it has started are written and synced before the threads end.
+            _isPumpOver = true;
+            _log.Stop();
+            _roster.OfferLog();
+        }
+
+        _roster.End();
+        return true;
+    }
+
+    /// <returns>False if the other thread now runs the pump.</returns>
+    private bool WriteOrLeaveToTheOther()
+    {
+        if (!_place.WritesOnPump || _log.HasHousekeeping)
+        {
+            _roster.OfferLog();
+            return true;
+        }
+
+        if (!_roster.TryBeginWriting())
+        {
+            return true;
+        }
+
+        WriteOnce();
+        return _roster.EndWriting();
+    }
+
+    private void WriteLog()
+    {
+        while (!IsFatal)
+        {
+            bool isLast = _isPumpOver;
+            while (!IsFatal && WriteOnce())
+            {
+            }
+
+            if (isLast || (_place.WritesOnPump && _roster.TryLeaveLog(() => _log.HasWork || _isPumpOver)))
+            {
+                return;
+            }
+
+            _log.WaitForWork(IdleWaitMs);
+        }
+    }
+
+    /// <returns>False if there was nothing to write.</returns>
+    private bool WriteOnce()
+    {
+        // An injected delay counts as if the disk were slow, so it also affects which thread writes.
+        long heldMs = HoldLogBack();
+        if (_log.RunOnce() is not LogCompletion completion)
+        {
+            return false;
+        }
+
+        if (completion.SyncMicroseconds > 0)
+        {
+            _place.Wrote(completion.SyncMicroseconds + (heldMs * 1000));
+        }
+
+        Volatile.Write(ref _writesFinished, _writesFinished + 1);
+        _replica.LogCompleted(completion);
+        return true;
+    }
+
+    private long HoldLogBack()
+    {
+        if (_logStallMs == 0)
+        {
+            return 0;
+        }
+
+        long sinceMs = NodeClock.SystemMs;
+        while (_log.HasWork && NodeClock.SystemMs - sinceMs < _logStallMs && !_snapshotsStopped.Wait(HoldMs))
+        {
+        }
+
+        return NodeClock.SystemMs - sinceMs;
+    }
+
+    private void RunSnapshots()
+    {
+        SnapshotWorker worker = _replica.SnapshotWorker;
+        while (!_snapshotsStopped.IsSet && !IsFatal)
+        {
+            if (!worker.RunOnce(_clock.NowMs))
+            {
+                worker.WaitForWork(IdleWaitMs);
+            }
+        }
+    }
+
+    private void RunBacklogs()
+    {
+        LogFetchWorker worker = _replica.LogFetchWorker;
+        while (!_snapshotsStopped.IsSet && !IsFatal)
+        {
+            if (!worker.RunOnce())
+            {
+                worker.WaitForWork(IdleWaitMs);
+            }
+        }
+    }
+
+    private void StopWorkers()
+    {
+        _snapshotsStopped.Set();
+        _replica.SnapshotWorker.Stop();
+        _replica.LogFetchWorker.Stop();
+    }
+
+    /// <summary>Stops all threads after the first failure of any of them, and reports it once.</summary>
+    private void Fail(Exception failure)
+    {
+        if (Interlocked.Exchange(ref _isFatal, 1) != 0)
+        {
+            return;
+        }
+
+        _replica.BeginShutdown();
+        StopWorkers();
+        _replica.EndWaiting();
+        _log.Stop();
+        _roster.End();
+        _onFatal(failure);
+    }
+}

@@ -1,0 +1,72 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.Reads;
+using RaftStore.Node.Snapshots;
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Node.Runtime;
+
+/// <summary>Carries out the core's requests in the order in which <see cref="Ready"/> lists them. None of them takes long. Pump thread.</summary>
+internal sealed class ReadyHandler(
+    LoopContext context,
+    LogState log,
+    HeldMessages held,
+    ReadPath reads,
+    (SnapshotDispatcher Out, SnapshotInstaller In) snapshots,
+    LogFetchWorker backlogs)
+{
+    /// <summary>Carries out everything that the core has ready.</summary>
+    /// <returns>True if there was anything.</returns>
+    public bool CarryOut()
+    {
+        bool worked = false;
+        while (context.Core.TakeReady() is { IsEmpty: false } ready)
+        {
+            worked = true;
+            CarryOut(ready);
+        }
+
+        return worked;
+    }
+
+    private void CarryOut(Ready ready)
+    {
+        // Send before writing to disk, so that the peers and this node's disk work at the same time.
+        foreach (Message message in ready.Messages)
+        {
+            context.Outbox.Send(message);
+        }
+
+        foreach (HeldMessage message in ready.MessagesAfterPersist)
+        {
+            held.Add(message);
+        }
+
+        if (ready.Persist is PersistRequest request)
+        {
+            log.Write(request);
+        }
+
+        foreach (ConfirmedRead read in ready.ConfirmedReads)
+        {
+            reads.IndexConfirmed(read);
+        }
+
+        foreach (FailedRead read in ready.FailedReads)
+        {
+            reads.IndexFailed(read);
+        }
+
+        ready.LogFetchRequests.ForEach(backlogs.Enqueue);
+        foreach (NodeId peer in ready.SnapshotsWanted)
+        {
+            snapshots.Out.Wanted(peer);
+        }
+
+        foreach (InstallSnapshot chunk in ready.SnapshotChunks)
+        {
+            snapshots.In.Take(chunk);
+        }
+    }
+}

@@ -1,0 +1,313 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Jobs;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Snapshots;
+using RaftStore.Node.Waiters;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Node.Runtime;
+
+/// <summary>One member of a Raft group. It connects the core with the log, the state machine and the peers, and handles every input completely on one thread
+/// (the pump), without waiting for disk or network. It starts no threads of its own. Any thread may use it, except for the members marked "Pump
+/// thread".</summary>
+public sealed class Replica
+{
+    private readonly NodeOptions _options;
+    private readonly InputQueue _inputs;
+    private readonly FrameDecoder _gate;
+    private readonly Counters _counters = new();
+    private readonly WaiterPool<WriteWaiter> _writePool = new(pool => new WriteWaiter(pool));
+    private readonly WaiterPool<ReadWaiter> _readPool = new(pool => new ReadWaiter(pool));
+    private readonly EventLoop _pass;
+
+    /// <summary>Makes a node that has not run yet.</summary>
+    public Replica(NodeOptions options, NodeStart start, IPeerTransport transport)
+    {
+        _options = options;
+        _inputs = new InputQueue(options);
+        _gate = new FrameDecoder(options.Cluster, options.Raft.Id, options.Group);
+        SnapshotFile? latest = start.Snapshots.Latest;
+        SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs);
+        LogFetchWorker = new LogFetchWorker(start.Log.Reader, _inputs);
+        Core = new RaftNode(options.Raft, start.Initial);
+        LoopContext context = new()
+        {
+            Options = options,
+            Core = Core,
+            Inputs = _inputs,
+            Outbox = new Outbox(options.Cluster, options.Group, transport, _counters),
+            Deadlines = new TimerWheel(start.Initial.NowMs),
+            Ids = new RequestIdGenerator(options.Raft, start.Initial),
+            Counters = _counters,
+            NowMs = start.Initial.NowMs,
+        };
+        _pass = new EventLoop(context, new LoopComponents(context, start, (SnapshotWorker, LogFetchWorker), latest, _writePool));
+    }
+
+    /// <summary>Its Raft group.</summary>
+    public GroupId Group => _options.Group;
+
+    /// <summary>The node's status after its last run.</summary>
+    public NodeStatus Status => _pass.Status;
+
+    /// <summary>The applied state; null while a snapshot is being loaded (<see cref="NodeStatus.Loading"/>).</summary>
+    public KvView? View => _pass.Store?.Current;
+
+    /// <inheritdoc cref="KvStore.MemoryBytes"/>
+    public long StoreMemoryBytes => _pass.Store?.MemoryBytes ?? 0;
+
+    /// <inheritdoc cref="KvStore.MemoryParts"/>
+    public (long UsedBytes, long ReclaimableBytes) StoreMemory => _pass.Store?.MemoryParts ?? default;
+
+    /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the pump.</summary>
+    public SnapshotWorker SnapshotWorker { get; }
+
+    /// <summary>Reads old log entries for followers that are behind, which must not happen on the pump either.</summary>
+    public LogFetchWorker LogFetchWorker { get; }
+
+    /// <summary>The counters since the start.</summary>
+    public NodeCounters Counters => _counters.Read(_inputs.Waiters);
+
+    /// <summary>How many snapshots it has taken and installed since its start. Pump thread.</summary>
+    internal (long Taken, long Installed) Snapshots => (_counters.SnapshotsTaken, _counters.SnapshotsInstalled);
+
+    /// <summary>How many writes and reads it has answered since its start, whether or not the caller has noticed. Those answered immediately are not
+    /// counted. Pump thread.</summary>
+    internal long ResponseCount => _pass.ResponseCount;
+
+    /// <summary>Unfinished requests from callers here and on other nodes.</summary>
+    internal int Waiters => _inputs.Waiters;
+
+    /// <summary>Opens a read scope on the applied state; see <see cref="KvStore.OpenReader"/>.</summary>
+    /// <returns>Null while a snapshot is being loaded.</returns>
+    public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _pass.Store?.OpenReader(kind, continued);
+
+    /// <summary>Proposes a command through the leader, wherever it is. Completes when this node has applied it, or at
+    /// <paramref name="deadlineMs"/>. The command must not change until then.</summary>
+    /// <param name="command">A command encoded by <see cref="KvCommand"/>.</param>
+    /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
+    /// <param name="resumeOn">The thread on which the caller continues.</param>
+    /// <param name="waitsForLeader">True to wait until the deadline even if an election has long been overdue.</param>
+    public ValueTask<WriteOutcome> WriteAsync(
+        ReadOnlyMemory<byte> command, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
+    {
+        ArgumentOutOfRangeException.ThrowIfZero(command.Length, nameof(command));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.MaxCommandBytes, nameof(command));
+        if (KvCommand.Check(command.Span) is { } broken)
+        {
+            // Once committed, it would stop every node, also after a restart.
+            throw new ArgumentException($"This command cannot be applied: {broken}.", nameof(command));
+        }
+
+        WriteWaiter write = _writePool.Rent();
+        write.Command = command;
+        write.HeldBytes = command.Length;
+        write.DeadlineMs = deadlineMs;
+        write.ResumeOn = resumeOn;
+        write.WaitsForLeader = waitsForLeader;
+
+        // Make the task first: once the pump has the waiter, it may complete at any moment.
+        ValueTask<WriteOutcome> task = write.CreateTask();
+        RefusalReason refusal = _inputs.TryAdd(write);
+        if (refusal == RefusalReason.None)
+        {
+            return task;
+        }
+
+        write.Reset();
+        return new ValueTask<WriteOutcome>(new WriteOutcome(WriteCertainty.NotApplied, refusal, default));
+    }
+
+    /// <summary>Completes once <see cref="View"/> includes everything that any node had answered before the call, so that reading it is linearizable.
+    /// All waiting reads share one confirmation.</summary>
+    /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
+    public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
+        => EnqueueRead(revision: 0, deadlineMs, resumeOn, waitsForLeader);
+
+    /// <summary>Completes once <see cref="View"/> has reached that revision.</summary>
+    /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
+    public ValueTask<RefusalReason> WaitForRevisionAsync(long revision, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool)
+    {
+        if (revision <= View?.Revision)
+        {
+            return ValueTask.FromResult(Status.Divergence is null ? RefusalReason.None : RefusalReason.Diverged);
+        }
+
+        return EnqueueRead(revision, deadlineMs, resumeOn);
+    }
+
+    /// <summary>Asks the leader about every member. Without a leader, returns what this node knows.</summary>
+    public ValueTask<ClusterView> DescribeClusterAsync(long deadlineMs)
+    {
+        DescribeClusterInput inquiry = new(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
+        return new ValueTask<ClusterView>(_inputs.TryAdd(inquiry) ? inquiry.Answer.Task : Task.FromResult(LastView()));
+    }
+
+    /// <summary>Captures the applied state at its current index. The caller must dispose of it.</summary>
+    /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many callers are asking.</returns>
+    public ValueTask<CapturedState?> CaptureAsync()
+    {
+        CaptureInput capture = new(new TaskCompletionSource<CapturedState?>(TaskCreationOptions.RunContinuationsAsynchronously));
+        return _inputs.TryAdd(capture) ? new ValueTask<CapturedState?>(capture.Answer.Task) : ValueTask.FromResult<CapturedState?>(null);
+    }
+
+    /// <summary>Changes the cluster's members through the leader, wherever it is. Completes when the change is committed and the configuration is no
+    /// longer joint. If another change is under way, this one waits for it until <paramref name="deadlineMs"/>.</summary>
+    public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs) => Ask(new ChangeMembership(change), deadlineMs);
+
+    /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
+    /// <param name="target">The new leader; <see cref="NodeId.None"/> picks the best one.</param>
+    /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
+    public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => Ask(new TransferLeadership(target), deadlineMs);
+
+    /// <summary>Repairs the state of a quarantined member. Completes when the member serves again, or at <paramref name="deadlineMs"/> with the
+    /// progress so far. The repair then continues by itself; call this again to follow it.</summary>
+    /// <param name="member">The member to repair.</param>
+    /// <param name="trusts">True to accept the member's state as it is, unless a majority disagrees, instead of copying the leader's.</param>
+    /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
+    public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => Ask(new RepairState(member, trusts), deadlineMs);
+
+    /// <summary>Receives a complete frame from a peer, and decodes and checks it on the calling thread. The node keeps the memory. Each connection
+    /// may use one thread at a time.</summary>
+    /// <returns>What is wrong with the frame, in which case the connection must be closed; or null.</returns>
+    public string? Receive(NodeId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
+    {
+        string? error = _gate.TryDecode(from, channel, frame, out Message? message) ?? FaultOf(message);
+        if (error is not null)
+        {
+            _counters.FrameRefused();
+            return error;
+        }
+
+        bool isTaken = message is ForwardRequest request ? _inputs.TryAdd(request, frame.Length) : _inputs.TryAddFrame(message!, frame.Length);
+        if (!isTaken)
+        {
+            _counters.FrameDroppedAtGate();
+        }
+
+        return null;
+    }
+
+    /// <summary>Tells the node that the process is short of memory, or no longer is. While it is short, a leader refuses puts, forwarded ones
+    /// included (<see cref="RefusalReason.LowOnMemory"/>), and accepts everything else. A follower changes nothing, because it cannot refuse
+    /// committed entries. Call this only when the answer changes.</summary>
+    public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryReport(isLow));
+
+    /// <summary>A connection to a peer was opened, perhaps again.</summary>
+    public void PeerConnected(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: true));
+
+    /// <summary>A connection to a peer was lost, with everything queued on it.</summary>
+    public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: false));
+
+    /// <summary>The log writer has finished a request.</summary>
+    public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogFinished(completion));
+
+    /// <summary>Refuses new requests from now on. Pending ones are still finished.</summary>
+    public void BeginShutdown() => _inputs.Close();
+
+    /// <summary>Waits until there is input or the time is up. Pump thread.</summary>
+    public bool WaitForInput(int timeoutMs) => _inputs.Wait(timeoutMs, forReads: !_pass.IsReadConfirmationUnderWay);
+
+    /// <summary>True if the last run left entries to apply, so that the next run should not wait for input. Pump thread.</summary>
+    public bool HasWork => _pass.HasWork;
+
+    /// <summary>Handles every queued input and its consequences. Applies committed entries for a few milliseconds, and leaves the rest to the next runs. Pump
+    /// thread.</summary>
+    /// <param name="nowMs">Monotonic milliseconds.</param>
+    /// <param name="clock">Read again once the inputs are taken. If the thread stood still in between, a renewal would otherwise be dated before it was sent.
+    /// Null if no time passes during a run.</param>
+    /// <returns>True if there was anything to do.</returns>
+    /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
+    /// <exception cref="LostEntriesException">The disk has lost data that it had confirmed: the node must stop (exit code 3).</exception>
+    public bool RunOnce(long nowMs, NodeClock? clock = null) => _pass.Run(nowMs, clock);
+
+    /// <summary>On which threads callers continue. Pump thread.</summary>
+    internal ResumeMode ResumeMode
+    {
+        set => _pass.ResumeMode = value;
+    }
+
+    /// <summary>The state machine, for simulations in which applying takes time.</summary>
+    internal KvStore? Store => _pass.Store;
+
+    /// <summary>The consensus core, for simulations that check its invariants between two runs.</summary>
+    internal RaftNode Core { get; }
+
+    /// <summary>The node's limits, for simulations.</summary>
+    internal NodeOptions Options => _options;
+
+    /// <summary>The load of the input queue.</summary>
+    internal InputLoad InputLoad => _inputs.Load;
+
+    /// <summary>The load of the pump's own queues and tables. Pump thread.</summary>
+    internal LoopLoad LoopLoad => _pass.Load;
+
+    /// <summary>The proposals of a background job that a test runs itself, between two passes. Pump thread.</summary>
+    internal JobProposer MakeJob() => _pass.MakeJob();
+
+    /// <summary>Ends <see cref="WaitForInput"/>, now and in future.</summary>
+    internal void EndWaiting() => _inputs.Stop();
+
+    /// <summary>Tells all waiting callers that the node has stopped. The pump thread's last act.</summary>
+    internal void AbandonWaiters() => _pass.Stop();
+
+    private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ResumeOn resumeOn, bool waitsForLeader = false)
+    {
+        ReadWaiter read = _readPool.Rent();
+        read.Revision = revision;
+        read.DeadlineMs = deadlineMs;
+        read.ResumeOn = resumeOn;
+        read.WaitsForLeader = waitsForLeader;
+        ValueTask<RefusalReason> task = read.CreateTask();
+        RefusalReason refusal = _inputs.TryAdd(read);
+        if (refusal == RefusalReason.None)
+        {
+            return task;
+        }
+
+        read.Reset();
+        return new ValueTask<RefusalReason>(refusal);
+    }
+
+    private ValueTask<AdminOutcome> Ask(AdminAction action, long deadlineMs)
+    {
+        AdminInput inquiry = new(action, new TaskCompletionSource<AdminOutcome>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
+        return new ValueTask<AdminOutcome>(_inputs.TryAdd(inquiry)
+            ? inquiry.Answer.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
+    }
+
+    /// <summary>What a node can say about the cluster after it has stopped, or while it is overloaded.</summary>
+    private ClusterView LastView()
+    {
+        NodeStatus status = Status;
+        List<ClusterMemberView> members = [.. status.Configuration.Members.Select(
+            member => new ClusterMemberView(member, status.Configuration.IsVoter(member.Id), false, -1, -1, -1))];
+        return new ClusterView(FromLeader: false, status.Leader, status.Term, status.CommitIndex, members);
+    }
+
+    // Refuse a command that cannot be applied here: once committed, it would stop every node.
+    private static string? FaultOf(Message? message)
+    {
+        if (message is ForwardRequest request)
+        {
+            foreach (ForwardedCommand command in request.Commands)
+            {
+                if (KvCommand.CheckRequest(command.Command.Span) is string fault)
+                {
+                    return $"a forwarded command cannot be applied: {fault}";
+                }
+            }
+        }
+
+        return null;
+    }
+}

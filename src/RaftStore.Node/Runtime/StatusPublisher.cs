@@ -1,0 +1,117 @@
+using RaftStore.Node.Corruption;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Snapshots;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Node.Runtime;
+
+/// <summary>Publishes the node's status as one immutable record, and replaces it at the end of each pass that changed something. The pump writes, any thread
+/// reads.</summary>
+internal sealed class StatusPublisher
+{
+    private readonly LoopContext _context;
+    private readonly LogState _log;
+    private readonly StateRepair _repair;
+    private readonly SnapshotScheduler _snapshots;
+    private volatile NodeStatus _status;
+    private NodeId _leader;
+    private RaftRole _role;
+
+    public StatusPublisher(LoopContext context, LogState log, StateRepair repair, SnapshotScheduler snapshots)
+    {
+        _context = context;
+        _log = log;
+        _repair = repair;
+        _snapshots = snapshots;
+        _status = Make();
+    }
+
+    /// <summary>The latest status.</summary>
+    public NodeStatus Status => _status;
+
+    /// <summary>Publishes a new record if anything has changed.</summary>
+    public void Publish()
+    {
+        Count();
+        NodeStatus old = _status;
+        RaftNode core = _context.Core;
+        bool isSame = old.AppliedIndex == core.AppliedIndex && old.CommitIndex == core.CommitIndex && old.DurableIndex == core.DurableIndex
+            && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader() && old.FirstIndex == core.FirstIndex
+            && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
+            && old.FreshAsOfMs == FreshAsOfMs()
+            && old.SyncLatency == _log.SyncLatencyWindow.Summarise(_context.NowMs) && ReferenceEquals(old.Configuration, core.Configuration)
+            && ReferenceEquals(old.AppliedConfiguration, core.AppliedConfiguration)
+            && ReferenceEquals(old.Divergence, _context.Divergence)
+            && ReferenceEquals(old.Loading, _context.Loading)
+            && ReferenceEquals(old.RefusedSnapshot, _context.RefusedSnapshot)
+            && ReferenceEquals(old.DamagedSnapshot, _context.DamagedSnapshot)
+            && ReferenceEquals(old.DamagedLog, _context.DamagedLog)
+            && old.HasMemory != _context.IsLowOnMemory
+            && old.Repair == _repair.Status;
+        if (!isSame)
+        {
+            _status = Make();
+            if (!ReferenceEquals(old.Configuration, core.Configuration))
+            {
+                _context.Outbox.Follow(core.Configuration);
+            }
+        }
+    }
+
+    private NodeStatus Make()
+    {
+        RaftNode core = _context.Core;
+        return new NodeStatus
+        {
+            Id = core.Id,
+            Role = core.Role,
+            Term = core.Term,
+            Leader = VisibleLeader(),
+            CommitIndex = core.CommitIndex,
+            AppliedIndex = core.AppliedIndex,
+            DurableIndex = core.DurableIndex,
+            FirstIndex = core.FirstIndex,
+            SnapshotIndex = _snapshots.LatestIndex,
+            Configuration = core.Configuration,
+            AppliedConfiguration = core.AppliedConfiguration,
+            FreshAsOfMs = FreshAsOfMs(),
+            SyncLatency = _log.SyncLatencyWindow.Summarise(_context.NowMs),
+            UnappliedBytes = core.UnappliedBytes,
+            LogMemoryBytes = core.LogMemoryBytes,
+            StepDownReason = core.StepDownReason,
+            HasLogSpace = _log.HasSpace,
+            DiskShortage = _log.Shortage,
+            HasMemory = !_context.IsLowOnMemory,
+            Divergence = _context.Divergence,
+            Loading = _context.Loading,
+            RefusedSnapshot = _context.RefusedSnapshot,
+            DamagedSnapshot = _context.DamagedSnapshot,
+            DamagedLog = _context.DamagedLog,
+            Repair = _repair.Status,
+        };
+    }
+
+    // A new leader must not attract requests before it knows everything that its predecessors committed.
+    private NodeId VisibleLeader() => _context.IsLeader && !_context.Core.IsEstablishedLeader ? NodeId.None : _context.Core.Leader;
+
+    private long FreshAsOfMs() => _context.Core.StalenessMs(_context.NowMs) is >= 0 and long staleness ? _context.NowMs - staleness : -1;
+
+    private void Count()
+    {
+        RaftNode core = _context.Core;
+        if (core.Leader != _leader)
+        {
+            _leader = core.Leader;
+            _context.Counters.LeaderChanges++;
+        }
+
+        if (core.Role != _role)
+        {
+            _context.Counters.Campaigns += core.Role == RaftRole.Candidate || (core.Role == RaftRole.Leader && _role != RaftRole.Candidate) ? 1 : 0;
+            _role = core.Role;
+        }
+    }
+}

@@ -1,0 +1,99 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.StateMachine;
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.Snapshots;
+
+/// <summary>Receives snapshots from another node, and replaces this node's state with each complete one. Pump thread.</summary>
+internal sealed class SnapshotInstaller(
+    LoopContext context,
+    Applier applier,
+    LogRetention retention,
+    SnapshotScheduler scheduler,
+    SnapshotWorker worker) : LoopComponent
+{
+    /// <summary>A snapshot is useful only if it ends in this entry or a later one. This state will get as far by itself, and a file older than the newest one
+    /// on disk would be deleted at once.</summary>
+    public long LeastIndex => Math.Max(applier.BegunIndex, scheduler.LatestIndex);
+
+    public override void Listen(InputRouter inputs)
+    {
+        inputs.Add<ReceiveProgress>(Take);
+        inputs.Add<LoadProgress>(progress => context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes });
+        inputs.Add<SnapshotLoaded>(Take);
+        inputs.Add<RefusedSnapshot>(Take);
+    }
+
+    /// <summary>Handles a chunk that the core has accepted.</summary>
+    public void Take(InstallSnapshot chunk) => worker.Enqueue(new ReceiveJob(chunk));
+
+    /// <summary>Handles a complete snapshot, which is checked and durable.</summary>
+    public void Take(SnapshotReceived received)
+    {
+        scheduler.HaveReceived(received.Metadata);
+
+        // A node that leads by now has all of it in its log, and needs its state.
+        if (!context.IsLeader && context.Core.InstallSnapshot(received.Metadata))
+        {
+            Load(received.Metadata);
+        }
+        else
+        {
+            worker.Enqueue(new SkipJob());
+            retention.Purge(Math.Min(scheduler.LatestIndex, applier.Last.Index));
+        }
+    }
+
+    /// <summary>Replaces this node's wrong state with a snapshot of the leader's, which reaches at least as far. Nothing else changes, except as
+    /// usual if the snapshot reaches beyond the commit index.</summary>
+    public void Replace(SnapshotReceived received)
+    {
+        SnapshotMetadata snapshot = received.Metadata;
+        scheduler.HaveReceived(snapshot, replaces: true);
+        if (!context.Core.InstallSnapshot(snapshot))
+        {
+            context.Core.ReplaceState(snapshot);
+            if (received.Sender == context.Core.Leader)
+            {
+                Answer(received.Sender, snapshot.LastIncluded, snapshot.LengthBytes);
+            }
+        }
+
+        Load(snapshot);
+    }
+
+    private void Take(ReceiveProgress progress)
+    {
+        if (progress.Term == context.Core.Term)
+        {
+            Answer(progress.Sender, progress.LastIncluded, progress.NextOffsetBytes, progress.IsChecking);
+        }
+    }
+
+    private void Take(SnapshotLoaded loaded)
+    {
+        context.Counters.SnapshotsInstalled++;
+        applier.Install(loaded.Store, loaded.Metadata);
+        context.Loading = null;
+        context.StateChanged();
+        retention.Purge(Math.Min(scheduler.LatestIndex, applier.Last.Index));
+    }
+
+    private void Take(RefusedSnapshot refused)
+    {
+        context.Counters.SnapshotsRefused++;
+        context.RefusedSnapshot = refused;
+    }
+
+    // Drop this state before loading the other: memory may not hold two. After a crash, the node finds the snapshot and the log after it.
+    private void Load(SnapshotMetadata snapshot)
+    {
+        context.Loading = new SnapshotLoad(snapshot.LastIncluded, LoadedBytes: 0, snapshot.LengthBytes);
+        context.StateChanged();
+        worker.Enqueue(new LoadJob(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
+    }
+
+    private void Answer(NodeId sender, EntryId lastIncluded, long nextOffset, bool isChecking = false)
+        => context.Outbox.Send(new InstallSnapshotResponse(context.Self, sender, context.Core.Term, lastIncluded, nextOffset) { IsChecking = isChecking });
+}

@@ -1,0 +1,68 @@
+using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Store;
+using RaftStore.Node.Loop;
+using RaftStore.Raft;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+
+namespace RaftStore.Node.Snapshots;
+
+/// <summary>Loads the state from a received snapshot, after the pump has dropped the old one: memory holds only one. Snapshot thread.</summary>
+internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue reports)
+{
+    /// <summary>Bytes between two progress reports.</summary>
+    private const long ReportBytes = 16 << 20;
+
+    private LoadJob? _order;
+    private SnapshotScan? _pass;
+    private long _reportedBytes;
+
+    /// <summary>True while a state is being loaded.</summary>
+    public bool IsUnderWay => _order is not null;
+
+    /// <summary>Frees the old state's memory at once; may be null.</summary>
+    public Action? Reclaim { get; set; }
+
+    /// <summary>Starts loading.</summary>
+    public void Begin(LoadJob order)
+    {
+        order.Dropped?.Dispose();
+        order = order with { Dropped = null };
+        Reclaim?.Invoke();
+        SnapshotFile? latest = store.Latest;
+        Invariant.Check(latest?.Metadata.LastIncluded == order.Metadata.LastIncluded,
+            $"the snapshot of {order.Metadata.LastIncluded} is to be loaded, but the newest is that of {latest?.Metadata.LastIncluded}");
+        _pass = new SnapshotScan(store.OpenContent(latest!), new KvSnapshotLoader(), pieceBytes);
+        _order = order;
+        _reportedBytes = 0;
+    }
+
+    /// <summary>Loads the next piece. After the last one, passes the state to the pump.</summary>
+    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. There is no state to go back to, so the node
+    /// must stop.</exception>
+    public void LoadNext()
+    {
+        LoadJob order = _order!;
+        try
+        {
+            if (_pass!.ReadNext())
+            {
+                KvStore loaded = KvStore.FromSnapshot(_pass.Loader);
+                _pass.Close();
+                (_pass, _order) = (null, null);
+                reports.AddEvent(new SnapshotLoaded(order.Metadata, loaded));
+                return;
+            }
+        }
+        catch (FormatException exception)
+        {
+            throw new DataDirectoryException(store.PathOf(store.Latest!), -1, exception.Message);
+        }
+
+        if (_pass.DoneBytes - _reportedBytes >= ReportBytes)
+        {
+            _reportedBytes = _pass.DoneBytes;
+            reports.AddEvent(new LoadProgress(order.Metadata.LastIncluded, _reportedBytes));
+        }
+    }
+}

@@ -1,0 +1,43 @@
+using RaftStore.Kv.Snapshots;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+
+namespace RaftStore.Node.Snapshots;
+
+/// <summary>Reads a whole snapshot file into a loader, piece by piece. Snapshot thread.</summary>
+/// <param name="reader">The file; this object owns it.</param>
+/// <param name="loader">Receives the content.</param>
+/// <param name="pieceBytes">Bytes to read in one step.</param>
+internal sealed class SnapshotScan(SnapshotFileReader reader, KvSnapshotLoader loader, int pieceBytes)
+{
+    /// <summary>Bytes of content read so far.</summary>
+    public long DoneBytes { get; private set; }
+
+    /// <summary>The loader that receives the content.</summary>
+    public KvSnapshotLoader Loader { get; } = loader;
+
+    /// <summary>Reads the next piece.</summary>
+    /// <returns>True at the end, after every checksum in the file has matched.</returns>
+    /// <exception cref="DataDirectoryException">The file is damaged.</exception>
+    /// <exception cref="FormatException">This version cannot read its content.</exception>
+    public bool ReadNext()
+    {
+        for (int read = 0; read < pieceBytes;)
+        {
+            ReadOnlyMemory<byte> block = reader.ReadBlock();
+            if (block.IsEmpty)
+            {
+                return true;
+            }
+
+            Loader.Add(block.Span);
+            read += block.Length;
+            DoneBytes += block.Length;
+        }
+
+        return false;
+    }
+
+    /// <summary>Closes the file.</summary>
+    public void Close() => reader.Dispose();
+}

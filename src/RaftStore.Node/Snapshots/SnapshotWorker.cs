@@ -1,0 +1,255 @@
+using RaftStore.Node.Loop;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+
+namespace RaftStore.Node.Snapshots;
+
+/// <summary>Does the pump's slow work, one job at a time: writes and sends snapshots, assembles and loads received ones, and writes the mark of a
+/// quarantine. In production it has its own thread; in a simulation, the simulator calls it.</summary>
+public sealed class SnapshotWorker
+{
+    /// <summary>Maximum number of chunks that may wait to be written. Further ones are dropped, and the sender repeats them.</summary>
+    internal const int MaxChunks = 8;
+
+    /// <summary>How many chunks of a file are checked or loaded in one step. A step takes a few milliseconds, so that other jobs do not wait long.</summary>
+    private const int PieceChunks = 16;
+
+    private readonly object _gate = new();
+    private readonly Queue<object> _orders = new();
+    private readonly InputQueue _reports;
+    private readonly SnapshotSaver _saver;
+    private readonly SnapshotSenders _senders;
+    private readonly SnapshotReceiver _receiver;
+    private readonly SnapshotLoader _loading;
+    private readonly QuarantineMarker _quarantine;
+    private int _waitingChunks;
+    private bool _isPoked;
+    private bool _isStopped;
+
+    // Whether a job can continue by itself, as of the last run. Other threads read it under the gate.
+    private bool _hasJob;
+
+    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue reports)
+    {
+        _quarantine = quarantine;
+        _reports = reports;
+        RateLimit rate = new(options.SnapshotBytesPerSecond);
+        _saver = new SnapshotSaver(store, rate);
+        _senders = new SnapshotSenders(options, store, rate, reports);
+        int pieceBytes = PieceChunks * options.SnapshotChunkBytes;
+        _receiver = new SnapshotReceiver(store, pieceBytes, reports);
+        _loading = new SnapshotLoader(store, pieceBytes, reports);
+    }
+
+    /// <summary>Chunks that wait to be written.</summary>
+    internal int WaitingChunks
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _waitingChunks;
+            }
+        }
+    }
+
+    /// <summary>True if <see cref="RunOnce"/> has something to do.</summary>
+    public bool HasWork
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return HasWorkLocked;
+            }
+        }
+    }
+
+    private bool HasWorkLocked => _orders.Count > 0 || _isPoked || _hasJob;
+
+    /// <summary>Blocks the calling thread until the given time, so that a snapshot is not written faster than its rate, and returns the time afterwards.
+    /// If null, as in a simulation, snapshots are written at once.</summary>
+    internal Func<long, long>? WaitUntil
+    {
+        set => _saver.WaitUntil = value;
+    }
+
+    /// <summary>Frees the memory of a dropped state before the next one is loaded.</summary>
+    internal Action? Reclaim
+    {
+        set => _loading.Reclaim = value;
+    }
+
+    /// <summary>Blocks until there is work, <see cref="Stop"/> is called, or the time is up.</summary>
+    public bool WaitForWork(int timeoutMs)
+    {
+        lock (_gate)
+        {
+            if (!HasWorkLocked && !_isStopped)
+            {
+                Monitor.Wait(_gate, timeoutMs);
+            }
+
+            return HasWorkLocked && !_isStopped;
+        }
+    }
+
+    /// <summary>Ends every wait, now and in future.</summary>
+    public void Stop()
+    {
+        lock (_gate)
+        {
+            _isStopped = true;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    /// <summary>Does the next piece of work: at most one chunk, or writing one snapshot.</summary>
+    /// <returns>True if anything was done.</returns>
+    /// <exception cref="StorageException">The disk failed, and not because it is full, or a snapshot on it is damaged: the node must stop.</exception>
+    public bool RunOnce(long nowMs)
+    {
+        object? order = NextOrder();
+        bool worked = order is not null;
+        if (order is not null)
+        {
+            Carry(order, nowMs);
+        }
+        else
+        {
+            worked = ReadNext() || _senders.SendNext(nowMs);
+        }
+
+        lock (_gate)
+        {
+            _hasJob = _receiver.CanCheck || _loading.IsUnderWay || _senders.CanSend(nowMs);
+        }
+
+        return worked;
+    }
+
+    /// <summary>Queues a job from the pump.</summary>
+    /// <returns>False if it was dropped because too many chunks are waiting.</returns>
+    internal bool Enqueue(object order)
+    {
+        lock (_gate)
+        {
+            if (order is ReceiveJob && ++_waitingChunks > MaxChunks)
+            {
+                _waitingChunks--;
+                return false;
+            }
+
+            _orders.Enqueue(order);
+            Monitor.Pulse(_gate);
+            return true;
+        }
+    }
+
+    /// <summary>Checks again what is waiting for an answer or for its rate, because time has passed.</summary>
+    internal void Poke()
+    {
+        lock (_gate)
+        {
+            _isPoked = true;
+            Monitor.Pulse(_gate);
+        }
+    }
+
+    private object? NextOrder()
+    {
+        lock (_gate)
+        {
+            _isPoked = false;
+            if (!_orders.TryDequeue(out object? order))
+            {
+                return null;
+            }
+
+            _waitingChunks -= order is ReceiveJob ? 1 : 0;
+            return order;
+        }
+    }
+
+    private bool ReadNext()
+    {
+        if (_loading.IsUnderWay)
+        {
+            _loading.LoadNext();
+            return true;
+        }
+
+        if (!_receiver.CanCheck)
+        {
+            return false;
+        }
+
+        _receiver.CheckNext();
+        if (!_receiver.CanCheck)
+        {
+            _senders.SnapshotWritten();
+        }
+
+        return true;
+    }
+
+    private void Carry(object order, long nowMs)
+    {
+        switch (order)
+        {
+            case SaveJob save:
+                SnapshotFile? file = _saver.Save(save, nowMs);
+                _reports.AddEvent(file is null ? new SnapshotNotSaved(save.Metadata) : new SnapshotSaved(file.Metadata));
+                _senders.SnapshotWritten();
+                break;
+            case SendJob send:
+                _senders.Begin(send, nowMs);
+                break;
+            case ChunkAcknowledged answer:
+                _senders.Take(answer.Response, nowMs);
+                break;
+            case ResendJob resend:
+                _senders.Resend(resend.Peer, nowMs);
+                break;
+            case CancelOldSends:
+                _senders.GiveUpOld();
+                break;
+            case CancelSends:
+                _senders.Cancel();
+                break;
+            case ReceiveJob receive:
+                _receiver.Take(receive);
+                break;
+            case LoadJob load:
+                _receiver.Decided();
+                _loading.Begin(load);
+                break;
+            case SkipJob:
+                _receiver.Decided();
+                break;
+            case MarkJob mark:
+                _reports.AddEvent(new QuarantineMarked(TryMark(mark.Note)));
+                break;
+            case UnmarkJob:
+                _quarantine.Remove();
+                _reports.AddEvent(new QuarantineUnmarked());
+                break;
+            default:
+                throw new NotSupportedException($"Unknown order {order.GetType().Name}.");
+        }
+    }
+
+    private bool TryMark(QuarantineInfo note)
+    {
+        try
+        {
+            _quarantine.Write(note);
+            return true;
+        }
+        catch (StorageIoException failure) when (failure.IsDiskFull)
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,262 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Store;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Writes;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.StateMachine;
+
+/// <summary>Applies committed entries to the state machine, in order, and reports to the writes that wait for them. It stops after a few milliseconds, even in
+/// the middle of a batch or an entry, and continues in the next pass. Pump thread, except for <see cref="Store"/>.</summary>
+/// <remarks>Readers see the state only between two batches, because a snapshot can only end there. The core counts entries as applied once readers see
+/// them.</remarks>
+#pragma warning disable CA1001 // The source of the token has no timer, and nobody waits on its handle: there is nothing to dispose of.
+internal sealed class Applier
+#pragma warning restore CA1001
+{
+    /// <summary>How long one pass applies, in microseconds. Heartbeats, votes and answers wait meanwhile, and the rest of the pass takes time too;
+    /// the pump should be back at its inputs within 10 ms.</summary>
+    public const int SliceUs = 5000;
+
+    /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
+    public const int VersionsAtOnce = 64;
+
+    /// <summary>A pass reclaims memory for twice as long as it has applied, so that it keeps up, and at least for this many microseconds.</summary>
+    private const int MinReclaimUs = 100;
+
+    private readonly LoopContext _context;
+    private readonly RaftNode _core;
+    private readonly ProposedWrites _writes;
+    private readonly Counters _counters;
+    private readonly Func<long> _microseconds;
+    private CancellationTokenSource _dropped = new();
+    private volatile KvStore? _store;
+
+    // The unfinished batch, and whether the entry at its cursor is unfinished too.
+    private EntryBatch? _batch;
+    private EntryBatch.Enumerator _entries;
+    private bool _isInEntry;
+
+    // Time spent applying since memory was last reclaimed, in microseconds.
+    private long _appliedUs;
+    private long _nextReaderCheckMs;
+
+    // True until the pass knows that a snapshot has become visible.
+    private bool _isReplaced;
+
+    // The last entry of the finished batches, visible or not, and its batch's cluster time.
+    private EntryId _done;
+    private long _doneClusterTimeMs;
+
+    public Applier(NodeStart start, LoopContext context, ProposedWrites writes)
+    {
+        _context = context;
+        _core = context.Core;
+        _writes = writes;
+        _counters = context.Counters;
+        Use(start.Store);
+        _microseconds = start.Microseconds;
+        _done = Last = start.Initial.Applied;
+        _doneClusterTimeMs = ClusterTimeMs = start.Store.Current.ClusterTimeMs;
+        Invariant.Check(start.Store.Current.AppliedIndex == Last.Index,
+            $"the store is at index {start.Store.Current.AppliedIndex}, but entry {Last} counts as applied");
+    }
+
+    /// <summary>The state machine; null while a snapshot is being loaded.</summary>
+    public KvStore? Store => _store;
+
+    /// <summary>Cancelled once <see cref="Store"/> is dropped.</summary>
+    public CancellationToken Dropped => _dropped.Token;
+
+    /// <summary>The last entry that readers can see; always the last one of its batch.</summary>
+    public EntryId Last { get; private set; }
+
+    /// <summary>The cluster time of that entry's batch, in milliseconds.</summary>
+    public long ClusterTimeMs { get; private set; }
+
+    /// <summary>The last entry that is certain to become visible. A snapshot that replaces this state must reach at least as far.</summary>
+    public long BegunIndex => _batch?.LastIndex ?? _done.Index;
+
+    /// <summary>True if there is something to apply, or memory to reclaim.</summary>
+    public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(0, IsMemoryShort) == true);
+
+    /// <summary>True if the store nearly takes all the memory that it may.</summary>
+    public bool IsMemoryShort => _store?.MemoryBytes > _context.Options.MaxStoreBytes / 16 * 15;
+
+    private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
+
+    /// <summary>Writes wait while dropped versions fill the memory. Only the node's own snapshot can keep those for long.</summary>
+    private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
+
+    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Readers see a batch as a whole, before any of its writers gets an answer.</summary>
+    /// <returns>True if readers see more than after the last call: entries, or a snapshot.</returns>
+    public bool Apply()
+    {
+        bool isReplaced = _isReplaced;
+        _isReplaced = false;
+        CheckReaders();
+        if (!CanApply)
+        {
+            Reclaim();
+            return isReplaced;
+        }
+
+        EntryId before = Last;
+        long startUs = _microseconds();
+        long endUs = startUs + SliceUs;
+
+        // Show a batch that took more than one pass as soon as it is finished, because the next one may take several too.
+        bool isOverdue = _batch is not null;
+        for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs);)
+        {
+            _batch = null;
+            _done = batch.Last;
+            _doneClusterTimeMs = batch.ClusterTimeMs;
+            _counters.AppliedBatches++;
+            _counters.AppliedEntries += batch.Count;
+            isTimeOver = _microseconds() >= endUs;
+            if (isOverdue || isTimeOver || !CanApply || IsMemoryShort)
+            {
+                isOverdue = false;
+                Publish();
+                _appliedUs += _microseconds() - startUs;
+                Reclaim();
+                startUs = _microseconds();
+            }
+        }
+
+        _appliedUs += _microseconds() - startUs;
+        return isReplaced || Last != before;
+    }
+
+    /// <summary>Drops the state, to free memory for the snapshot that replaces it. Until that is loaded, nothing is applied.</summary>
+    /// <param name="snapshotIndex">The last entry of that snapshot.</param>
+    /// <returns>The dropped state, for another thread to dispose of; null if there was none.</returns>
+    public KvStore? DropState(long snapshotIndex)
+    {
+        KvStore? dropped = _store;
+        _batch = null;
+        _isInEntry = false;
+        _store = null;
+
+        // An earlier snapshot may be dropped again before any pass has shown it.
+        _isReplaced = false;
+
+        // Cancels all reads that still use it. They run on their own threads.
+        _ = _dropped.CancelAsync();
+        _dropped = new CancellationTokenSource();
+        _writes.SnapshotInstalled(snapshotIndex);
+        return dropped;
+    }
+
+    /// <summary>Installs the state of a snapshot. It must reach further than the dropped one, or as far if that was wrong.</summary>
+    public void Install(KvStore store, SnapshotMetadata metadata)
+    {
+        Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");
+        Invariant.Check(metadata.LastIncluded.Index >= BegunIndex, $"a snapshot of {metadata.LastIncluded} cannot replace the state at {BegunIndex}");
+        Invariant.Check(store.Current.AppliedIndex == metadata.LastIncluded.Index,
+            $"the snapshot of {metadata.LastIncluded} holds the state at {store.Current.AppliedIndex}");
+        Use(store);
+        _isReplaced = true;
+        _done = Last = metadata.LastIncluded;
+        _doneClusterTimeMs = ClusterTimeMs = metadata.ClusterTimeMs;
+    }
+
+    private void Use(KvStore store)
+    {
+        _context.Rules = store.Current.Rules;
+        _store = store;
+    }
+
+    private void CheckReaders()
+    {
+        if (_context.NowMs >= _nextReaderCheckMs && _store is { } store)
+        {
+            _nextReaderCheckMs = _context.NowMs + KvStore.ReaderCheckIntervalMs;
+            store.CheckReaders(store.MemoryBytes > _context.Options.MaxStoreBytes);
+        }
+    }
+
+    /// <summary>Frees the memory of dropped versions. Only between two batches.</summary>
+    private void Reclaim()
+    {
+        if (_store?.Reclaim(VersionsAtOnce / 4, IsMemoryShort) == true)
+        {
+            long endUs = _microseconds() + (MustReclaim ? SliceUs : Math.Clamp(2 * _appliedUs, MinReclaimUs, SliceUs));
+            while (_store.Reclaim(VersionsAtOnce / 4, IsMemoryShort) && _microseconds() < endUs)
+            {
+            }
+        }
+
+        _appliedUs = 0;
+    }
+
+    private EntryBatch? Next()
+    {
+        if (_batch is null && CanApply && _core.NextToApply(_done.Index) is { } next)
+        {
+            _batch = next;
+            _entries = next.GetEnumerator();
+        }
+
+        return _batch;
+    }
+
+    /// <summary>Continues a batch until its end or the given time.</summary>
+    /// <returns>True at its end.</returns>
+    private bool TryFinish(EntryBatch batch, long endUs)
+    {
+        do
+        {
+            if (TryFinishEntry(batch, out KvResult result))
+            {
+                _isInEntry = false;
+                EntryId ended = _entries.Current.Id;
+                _writes.EntryApplied(ended, result);
+                if (ended.Index == batch.LastIndex)
+                {
+                    return true;
+                }
+            }
+        }
+        while (_microseconds() < endUs);
+        return false;
+    }
+
+    /// <summary>Begins or continues an entry.</summary>
+    /// <returns>True at its end.</returns>
+    private bool TryFinishEntry(EntryBatch batch, out KvResult result)
+    {
+        try
+        {
+            if (!_isInEntry)
+            {
+                _entries.MoveNext();
+                Entry entry = _entries.Current;
+
+                // An entry that is not a command only advances the applied index and the cluster time.
+                _store!.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
+                _isInEntry = true;
+            }
+
+            return _store!.Continue(VersionsAtOnce, out result);
+        }
+        catch (Exception cause)
+        {
+            throw new ApplyException(_entries.Current.Id, cause);
+        }
+    }
+
+    private void Publish()
+    {
+        _store!.Publish();
+        _context.Rules = _store.Current.Rules;
+        _core.Applied(_done.Index);
+        Last = _done;
+        ClusterTimeMs = _doneClusterTimeMs;
+        _writes.StatePublished();
+    }
+}

@@ -1,0 +1,69 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
+
+namespace RaftStore.Node.Watches;
+
+/// <summary>Reads what a watch missed from the store's history.</summary>
+public static class WatchHistory
+{
+    /// <summary>How much memory the messages of one read usually take, in bytes. Between two reads the watch keeps nothing in the store.</summary>
+    public const long PieceBytes = 256 << 10;
+
+    /// <summary>How many changes are looked at in one read, whether or not the watch reports them, unless one revision has more.</summary>
+    private const int PieceChanges = 100_000;
+
+    /// <summary>Reads the messages after a revision.</summary>
+    /// <param name="after">At least the revision before the reader's first change.</param>
+    /// <param name="into">An empty list that receives the messages.</param>
+    /// <param name="maxBytes">The most <see cref="WatchMessage.MemoryBytes"/> of all messages.</param>
+    /// <returns>The revision up to which nothing is missing now. If the first message does not fit, also the bytes that it needs; otherwise 0.</returns>
+    /// <exception cref="RevisionCompactedException">The reader has lost these changes.</exception>
+    public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
+    {
+        WatchMessage message = new(after);
+        (long doneBytes, long messageBytes, int changes) = (0, 0, 0);
+        bool isComplete = reader.VisitChanges(after, (in KvChangeSpan change) =>
+        {
+            if (change.Item.ModRevision != message.Revision)
+            {
+                if (!TryEndMessage() || changes >= PieceChanges)
+                {
+                    return false;
+                }
+
+                message = new WatchMessage(change.Item.ModRevision);
+            }
+
+            changes++;
+            if (query.Wants(change.Item))
+            {
+                // As in etcd, what a compacted revision replaced is not reported.
+                bool withPrevious = query.WantsPrevious && message.Revision > reader.View.CompactedRevision;
+                int previousBytes = withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.Length : 0;
+                messageBytes += WatchedChange.MemoryOf(1, change.Item.Length + previousBytes);
+                if (doneBytes + messageBytes <= maxBytes)
+                {
+                    message.Add(WatchedChange.Copy(change, withPrevious));
+                }
+            }
+
+            // A first message that does not fit is still measured.
+            return doneBytes + messageBytes <= maxBytes || into.Count == 0;
+        });
+
+        return !TryEndMessage() ? (message.Revision - 1, into.Count == 0 ? messageBytes : 0) : (isComplete ? reader.View.Revision : message.Revision, 0);
+
+        bool TryEndMessage()
+        {
+            bool fits = doneBytes + messageBytes <= maxBytes;
+            if (fits && messageBytes > 0)
+            {
+                into.Add(message);
+                (doneBytes, messageBytes) = (doneBytes + messageBytes, 0);
+            }
+
+            return fits;
+        }
+    }
+}

@@ -1,0 +1,69 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
+
+namespace RaftStore.Node.Watches;
+
+/// <summary>One change of a key, copied once for all watches that report it alike.</summary>
+/// <param name="Item">The new version. After a deletion it has no value, and its version is 0.</param>
+/// <param name="Previous">What was replaced or deleted, if the watch wants it and there was anything.</param>
+public sealed record WatchedChange(KvItem Item, KvItem? Previous)
+{
+    /// <summary>What a change takes in memory besides two copies of its keys and values, roughly, in bytes.</summary>
+    private const int OverheadBytes = 320;
+
+    /// <summary>Its encoding for etcd's API, once a watch has made that.</summary>
+    public byte[]? Encoded { get; set; }
+
+    /// <summary>Bytes of its keys and values.</summary>
+    public long Bytes => (long)Item.Key.Length + Item.Value.Length + (Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
+
+    /// <summary>What changes take in memory with their encodings, roughly, in bytes.</summary>
+    /// <param name="bytes">Their keys and values.</param>
+    public static long MemoryOf(long count, long bytes) => (count * OverheadBytes) + (2 * bytes);
+
+    /// <summary>Copies a change out of the store.</summary>
+    public static WatchedChange Copy(in KvChangeSpan change, bool withPrevious)
+        => new(change.Item.ToItem(), withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.ToItem() : null);
+}
+
+/// <summary>All changes of one revision that a watch reports. Immutable once it is published.</summary>
+public sealed class WatchMessage(long revision)
+{
+    private readonly List<WatchedChange> _changes = new(capacity: 1);
+    private readonly Lock _gate = new();
+    private Task<byte[]>? _encoded;
+
+    /// <summary>The revision.</summary>
+    public long Revision => revision;
+
+    /// <summary>Its changes, in the order in which they were made.</summary>
+    public IReadOnlyList<WatchedChange> Changes => _changes;
+
+    /// <summary>Bytes of its keys and values.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>What it takes in memory, roughly, in bytes.</summary>
+    public long MemoryBytes => WatchedChange.MemoryOf(_changes.Count, Bytes);
+
+    /// <summary>Adds a change. Only before the message is published.</summary>
+    public void Add(WatchedChange change)
+    {
+        _changes.Add(change);
+        Bytes += change.Bytes;
+    }
+
+    /// <summary>Encodes the message for the first watch that sends it, and returns the same bytes to the others.</summary>
+    public Task<byte[]> EncodeOnceAsync(Func<WatchMessage, Task<byte[]>> encode)
+    {
+        if (Volatile.Read(ref _encoded) is { } done)
+        {
+            return done;
+        }
+
+        lock (_gate)
+        {
+            return _encoded ??= encode(this);
+        }
+    }
+}

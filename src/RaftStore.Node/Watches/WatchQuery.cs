@@ -1,0 +1,40 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Node.Watches;
+
+/// <summary>What a watch reports. Watches with equal queries share their work.</summary>
+public sealed class WatchQuery(KeyRange keys)
+{
+    /// <summary>The keys.</summary>
+    public KeyRange Keys => keys;
+
+    /// <summary>False to leave out puts.</summary>
+    public bool HasPuts { get; init; } = true;
+
+    /// <summary>False to leave out deletions.</summary>
+    public bool HasDeletes { get; init; } = true;
+
+    /// <summary>True to report what was replaced or deleted, too.</summary>
+    public bool WantsPrevious { get; init; }
+
+    /// <summary>True to leave out values.</summary>
+    public bool KeysOnly { get; init; }
+
+    /// <summary>True for keys and values as plain strings, where they are valid UTF-8.</summary>
+    public bool Utf8 { get; init; }
+
+    /// <summary>Whether a change belongs to this watch.</summary>
+    public bool Wants(in KvItemSpan change) => (change.Version == 0 ? HasDeletes : HasPuts) && Keys.Contains(change.Key);
+
+    /// <summary>Orders queries by the start of their keys, and then by everything else.</summary>
+    /// <returns>0 if they are equal.</returns>
+    public static int Compare(WatchQuery left, WatchQuery right)
+    {
+        int order = left.Keys.Start.Span.SequenceCompareTo(right.Keys.Start.Span);
+        order = order != 0 ? order : left.Keys.End.GetValueOrDefault().Span.SequenceCompareTo(right.Keys.End.GetValueOrDefault().Span);
+        return order != 0 ? order : left.Flags.CompareTo(right.Flags);
+    }
+
+    private (bool, bool, bool, bool, bool, bool) Flags => (Keys.End.HasValue, HasPuts, HasDeletes, WantsPrevious, KeysOnly, Utf8);
+}

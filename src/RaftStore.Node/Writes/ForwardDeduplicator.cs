@@ -1,0 +1,117 @@
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Writes;
+
+/// <summary>What a leader knows about an incoming forwarded command.</summary>
+internal enum ForwardVerdict
+{
+    /// <summary>It is the first copy.</summary>
+    New,
+
+    /// <summary>Another copy came before, or may have, so it must not be answered.</summary>
+    MaybeDuplicate,
+}
+
+/// <summary>Accepts each forwarded command only once. Connections deliver nothing twice, but the promise that a write is applied at most once must
+/// not depend on that. Each command names the term whose leader it is for. The gate remembers the commands of the last terms that this run of the
+/// node has led. For any other term it gives no answer: "not applied" might be right for a second copy but wrong for the first. Pump
+/// thread.</summary>
+internal sealed class ForwardDeduplicator
+{
+    /// <summary>How many ids below a sender's newest one are remembered: far more than can overtake each other on the way.</summary>
+    private const int WindowIds = 1 << 16;
+
+    /// <summary>How many terms are remembered. A sender that is further behind gets no answer and times out.</summary>
+    private const int MaxTerms = 4;
+
+    /// <summary>Maximum number of runs of other members to remember, over all these terms. Each takes 8 KiB.</summary>
+    public const int MaxSenders = 128;
+
+    private readonly List<long> _terms = [];
+    private readonly List<Sender> _senders = [];
+
+    /// <summary>How many runs of members are remembered now.</summary>
+    public int SenderCount => _senders.Count;
+
+    /// <summary>Starts remembering commands for that term, because this node leads it.</summary>
+    public void Lead(long term)
+    {
+        if (_terms.Count > 0 && _terms[^1] == term)
+        {
+            return;
+        }
+
+        if (_terms.Count == MaxTerms)
+        {
+            _terms.RemoveAt(0);
+            _senders.RemoveAll(sender => sender.Term < _terms[0]);
+        }
+
+        _terms.Add(term);
+    }
+
+    /// <summary>True if this run of the node remembers the commands of that term.</summary>
+    public bool Remembers(long term) => _terms.Contains(term);
+
+    /// <summary>Checks a command and remembers it.</summary>
+    public ForwardVerdict Judge(long term, NodeId from, ulong id)
+    {
+        bool isNew = _terms.Contains(term) && SenderOf(term, from, id >> 32).TryPass((long)(id & uint.MaxValue));
+        return isNew ? ForwardVerdict.New : ForwardVerdict.MaybeDuplicate;
+    }
+
+    private Sender SenderOf(long term, NodeId from, ulong run)
+    {
+        for (int i = _senders.Count - 1; i >= 0; i--)
+        {
+            if (_senders[i].Term == term && _senders[i].From == from && _senders[i].Run == run)
+            {
+                return _senders[i];
+            }
+        }
+
+        if (_senders.Count == MaxSenders)
+        {
+            _senders.RemoveAt(0);
+        }
+
+        Sender sender = new(term, from, run);
+        _senders.Add(sender);
+        return sender;
+    }
+
+    /// <summary>The ids that one run of a member has used, with one bit for each of the latest.</summary>
+    private sealed class Sender(long term, NodeId from, ulong run)
+    {
+        private readonly ulong[] _seen = new ulong[WindowIds / 64];
+        private long _newest = -1;
+
+        public long Term { get; } = term;
+
+        public NodeId From { get; } = from;
+
+        public ulong Run { get; } = run;
+
+        public bool TryPass(long id)
+        {
+            if (id <= _newest - WindowIds)
+            {
+                return false;
+            }
+
+            for (long gap = Math.Max(_newest + 1, id - WindowIds + 1); gap <= id; gap++)
+            {
+                Clear(gap);
+            }
+
+            _newest = Math.Max(_newest, id);
+            ref ulong word = ref _seen[(id % WindowIds) / 64];
+            ulong bit = 1UL << (int)(id % 64);
+            bool isNew = (word & bit) == 0;
+            word |= bit;
+            return isNew;
+        }
+
+        private void Clear(long id) => _seen[(id % WindowIds) / 64] &= ~(1UL << (int)(id % 64));
+    }
+}

@@ -1,0 +1,124 @@
+using System.Runtime.InteropServices;
+using RaftStore.Kv;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Writes;
+
+/// <summary>Collects answers to other members' writes during a pass, and sends them in as few frames as possible. If an answer is lost, the member
+/// asks for it again. Pump thread.</summary>
+internal sealed class ForwardResponder(LoopContext context)
+{
+    /// <summary>How many bytes to encode in one pass. Small requests can have gigabytes of results, and the pump must go on to send heartbeats. No
+    /// connection would take so much at once anyway.</summary>
+    private const int MaxBytesPerPass = 64 << 20;
+
+    private readonly List<PeerReplies> _peers = [];
+    private long _passBytes;
+
+    public void Add(NodeId to, ulong id, ForwardOutcome outcome, in KvResult result = default)
+    {
+        ForwardedResult reply = new(id, outcome, result);
+        PeerReplies peer = PeerOf(to);
+        int bytes = ForwardCodec.BytesOf(reply);
+        if (_passBytes > MaxBytesPerPass && bytes > RecentResponses.MaxAnswerBytes)
+        {
+            reply = new ForwardedResult(id, ForwardOutcome.Unknown, default);
+            bytes = ForwardCodec.BytesOf(reply);
+        }
+
+        _passBytes += bytes;
+        if (peer.Bytes > 0 && peer.Bytes + bytes > ForwardCodec.FrameBytes)
+        {
+            Flush(peer);
+        }
+
+        peer.Results.Add(reply);
+        peer.Bytes += bytes;
+        peer.Recent.Add(reply);
+    }
+
+    /// <summary>The answer to a member's write; null if none is known.</summary>
+    public ForwardedResult? Find(NodeId to, ulong id) => PeerOf(to).Recent.Find(id);
+
+    /// <summary>Stores an answer without sending it, for when the member asks.</summary>
+    public void Note(NodeId to, in ForwardedResult answer) => PeerOf(to).Recent.Add(answer);
+
+    /// <summary>Sends the known answers to the writes that a member asks about. They go over the heartbeats' channel, because the other one may be
+    /// broken or full. But "unknown" must not overtake the real answer, which may only be slow.</summary>
+    public void SendAgain(ForwardQuery question)
+    {
+        RecentResponses recent = PeerOf(question.From).Recent;
+        List<ForwardedResult> answers = [.. question.Ids.Select(recent.Find).OfType<ForwardedResult>()];
+        foreach (ForwardedResult unknown in answers.Where(IsUnknown))
+        {
+            Add(question.From, unknown.Id, ForwardOutcome.Unknown);
+        }
+
+        answers.RemoveAll(IsUnknown);
+        if (answers.Count > 0)
+        {
+            Send(question.From, PeerChannel.Control, FrameKind.ForwardQueryResponse, answers);
+        }
+
+        static bool IsUnknown(ForwardedResult answer) => answer.Outcome == ForwardOutcome.Unknown;
+    }
+
+    /// <summary>Sends everything collected. What cannot be sent is lost until the member asks for it.</summary>
+    public void Flush()
+    {
+        _passBytes = 0;
+        foreach (PeerReplies peer in _peers)
+        {
+            if (peer.Bytes > 0)
+            {
+                Flush(peer);
+            }
+        }
+    }
+
+    private void Flush(PeerReplies peer)
+    {
+        Send(peer.To, PeerChannel.Bulk, FrameKind.ForwardResponse, peer.Results);
+        peer.Results.Clear();
+        peer.Bytes = 0;
+    }
+
+    private void Send(NodeId to, PeerChannel channel, FrameKind kind, List<ForwardedResult> results)
+    {
+        // Builds from before rules version 2 refuse a frame with the index.
+        long appliedIndex = context.Rules >= RulesVersion.V2 ? context.Core.AppliedIndex : 0;
+        Envelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
+        context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex));
+    }
+
+    private PeerReplies PeerOf(NodeId id)
+    {
+        foreach (PeerReplies peer in _peers)
+        {
+            if (peer.To == id)
+            {
+                return peer;
+            }
+        }
+
+        // Forget members that have left.
+        _peers.RemoveAll(peer => peer.Bytes == 0 && !context.Core.Knows(peer.To));
+        PeerReplies added = new(id);
+        _peers.Add(added);
+        return added;
+    }
+
+    private sealed class PeerReplies(NodeId to)
+    {
+        public NodeId To { get; } = to;
+
+        public List<ForwardedResult> Results { get; } = [];
+
+        public int Bytes { get; set; }
+
+        public RecentResponses Recent { get; } = new();
+    }
+}

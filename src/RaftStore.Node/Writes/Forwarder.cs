@@ -1,0 +1,272 @@
+using RaftStore.Node.Codec;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Waiters;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Node.Writes;
+
+/// <summary>Forwards writes to the leader and remembers them until it answers. A write is sent to a leader only once. It is sent again only after that leader
+/// refused it, or if it certainly never left. Many writes share a frame, which <see cref="PeerRpc"/> does not support. Pump thread.</summary>
+/// <remarks>The caller gets its result once this node has applied the write too, so that a stale read here shows it.</remarks>
+internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteFinisher finish)
+{
+    /// <summary>How many heartbeat intervals to wait for answers from a former leader. If it is alive and hears from the new leader, it answers within one or
+    /// two.</summary>
+    private const int LateHeartbeats = 5;
+
+    /// <summary>An answer is overdue after this many heartbeat intervals. Most arrive within one.</summary>
+    private const int OverdueHeartbeats = 2;
+
+    private readonly WriteTable _underWay = new();
+    private readonly WaiterList<WriteWaiter> _committed = new();
+    private readonly List<WriteWaiter> _frame = [];
+    private readonly RetryDelay _pause = new();
+    private (NodeId Leader, long Term) _followed;
+    private long _followedSinceMs;
+    private long _nextQuestionMs;
+
+    private long OverdueMs => (long)OverdueHeartbeats * context.Options.Raft.HeartbeatIntervalMs;
+
+    /// <summary>Writes that the leader has not answered, or that this node has not applied.</summary>
+    public int Count => _underWay.Count + _committed.Count;
+
+    /// <summary>Forwards all waiting writes if there is a leader.</summary>
+    public void Push()
+    {
+        RaftNode core = context.Core;
+        if (core.Leader.IsNone || core.Leader == context.Self || _pause.IsOn(core, context.NowMs))
+        {
+            return;
+        }
+
+        while (waiting.Count > 0)
+        {
+            if (!SendFrame(core.Leader))
+            {
+                _pause.Begin(core, context.NowMs);
+                return;
+            }
+        }
+    }
+
+    /// <summary>Handles the leader's answers.</summary>
+    public void Take(ForwardResponse response)
+    {
+        context.Core.LearnCommit(response, response.AppliedIndex);
+        foreach (ForwardedResult result in response.Results)
+        {
+            if (_underWay.Find((long)result.Id) is WriteWaiter write && write.ForwardedTo == response.From)
+            {
+                if (IsOverdue(write))
+                {
+                    // More answers may be lost than one question could list.
+                    _nextQuestionMs = context.NowMs;
+                }
+
+                _underWay.Remove(write);
+                Answered(write, result, response.AppliedIndex);
+            }
+        }
+
+        FinishApplied();
+    }
+
+    /// <summary>Gives their results to the callers whose writes are applied here.</summary>
+    public void FinishApplied() => FinishCommitted(context.Core.AppliedIndex);
+
+    /// <summary>Handles a lost or new connection: what could not be sent may be sent now.</summary>
+    public void Take(PeerChange change)
+    {
+        if (change is { Channel: PeerChannel.Bulk, IsConnected: true })
+        {
+            _pause.End();
+        }
+        else if (change.Channel == PeerChannel.Bulk)
+        {
+            GiveUp(change.Peer);
+        }
+    }
+
+    // The answers are lost with the connection. The writes may have been applied, or may still be.
+    private void GiveUp(NodeId peer)
+    {
+        for (WriteWaiter? write = _underWay.First; write is not null;)
+        {
+            WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
+            if (write.ForwardedTo == peer)
+            {
+                _underWay.Remove(write);
+                finish(write, Unknown(RefusalReason.TimedOut));
+            }
+
+            write = next;
+        }
+    }
+
+    /// <summary>Asks for overdue answers, and stops waiting for those that will probably never come.</summary>
+    public void Tick()
+    {
+        if (_followed != (context.Core.Leader, context.Core.Term))
+        {
+            _followed = (context.Core.Leader, context.Core.Term);
+            _followedSinceMs = context.NowMs;
+        }
+
+        GiveUpFormerLeaders();
+        AskForOverdue();
+    }
+
+    /// <summary>Forgets a write.</summary>
+    public void Remove(WriteWaiter write)
+    {
+        if (write.Stage == WriteStage.Committed)
+        {
+            _committed.Remove(write);
+        }
+        else
+        {
+            _underWay.Remove(write);
+        }
+    }
+
+    /// <summary>Ends all waiting writes, because the node is stopping.</summary>
+    public void Stop()
+    {
+        FinishCommitted(long.MaxValue);
+        while (_underWay.First is WriteWaiter write)
+        {
+            _underWay.Remove(write);
+            finish(write, Unknown(RefusalReason.ShuttingDown));
+        }
+    }
+
+    private void FinishCommitted(long upToIndex)
+    {
+        while (_committed.First is WriteWaiter write && write.Key <= upToIndex)
+        {
+            _committed.Remove(write);
+            finish(write, write.Outcome);
+        }
+    }
+
+    // A former leader that does not answer hangs or is cut off. Its writes may have been applied, or may still be. Tell their callers now instead of at their
+    // deadlines.
+    private void GiveUpFormerLeaders()
+    {
+        if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)
+        {
+            return;
+        }
+
+        while (_underWay.First is WriteWaiter write && _followed != (write.ForwardedTo, write.Term))
+        {
+            _underWay.Remove(write);
+            finish(write, Unknown(RefusalReason.TimedOut));
+        }
+    }
+
+    // Answers can be lost when a connection is replaced, and the leader may not notice. If the writes are merely slow, it does not answer this question.
+    private void AskForOverdue()
+    {
+        if (context.NowMs < _nextQuestionMs || _underWay.First is not { } oldest || !IsOverdue(oldest))
+        {
+            return;
+        }
+
+        List<ulong> ids = [];
+        for (WriteWaiter? write = oldest; write is not null && IsOverdue(write)
+            && ids.Count < ForwardQuery.MaxIds; write = WaiterList<WriteWaiter>.After(write))
+        {
+            if (_followed == (write.ForwardedTo, write.Term))
+            {
+                ids.Add((ulong)write.Key);
+            }
+        }
+
+        if (ids.Count > 0)
+        {
+            _nextQuestionMs = context.NowMs + OverdueMs;
+            context.Outbox.Send(new ForwardQuery(context.Self, context.Core.Leader, context.Core.Term, ids));
+        }
+    }
+
+    private bool IsOverdue(WriteWaiter write) => context.NowMs - write.ForwardedMs >= OverdueMs;
+
+    /// <summary>Sends as many waiting writes as fit into a frame.</summary>
+    private bool SendFrame(NodeId leader)
+    {
+        _frame.Clear();
+        int bytes = 0;
+        for (WriteWaiter? write = waiting.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
+        {
+            int longer = bytes + ForwardCodec.BytesOf(write.Command);
+            if (_frame.Count > 0 && longer > ForwardCodec.FrameBytes)
+            {
+                break;
+            }
+
+            bytes = longer;
+            _frame.Add(write);
+        }
+
+        ulong firstId = context.Ids.Next(_frame.Count);
+        PeerFrame frame = ForwardCodec.Encode(context.Outbox.EnvelopeFor(context.Core, leader), _frame, bytes, firstId, context.NowMs);
+        if (!context.Outbox.Send(leader, PeerChannel.Bulk, frame))
+        {
+            return false;
+        }
+
+        for (int i = 0; i < _frame.Count; i++)
+        {
+            WriteWaiter write = _frame[i];
+            waiting.Remove(write);
+            write.Stage = WriteStage.Forwarded;
+            write.ForwardedTo = leader;
+            write.ForwardedMs = context.NowMs;
+            write.Term = context.Core.Term;
+            _underWay.Add((long)firstId + i, write);
+        }
+
+        context.Counters.ForwardedWrites += _frame.Count;
+        _frame.Clear();
+        return true;
+    }
+
+    private void Answered(WriteWaiter write, in ForwardedResult result, long appliedIndex)
+    {
+        switch (result.Outcome)
+        {
+            case ForwardOutcome.Applied:
+                write.Stage = WriteStage.Committed;
+                write.Key = appliedIndex;
+                write.Outcome = new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.Result);
+                _committed.Add(write);
+                break;
+            case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
+                // The write was certainly not applied, so another leader may get it at once; the same leader only after a pause.
+                _pause.Begin(context.Core, context.NowMs);
+                write.Stage = WriteStage.Waiting;
+                waiting.Add(write);
+                break;
+            case ForwardOutcome.Overloaded:
+                finish(write, new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.Overloaded, default));
+                break;
+            case ForwardOutcome.DiskFull:
+                finish(write, new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.DiskFull, default));
+                break;
+            case ForwardOutcome.LowOnMemory:
+                finish(write, new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.LowOnMemory, default));
+                break;
+            case ForwardOutcome.Unknown:
+                finish(write, Unknown(RefusalReason.TimedOut));
+                break;
+            default:
+                throw new NotSupportedException($"Unknown outcome {result.Outcome}.");
+        }
+    }
+
+    private static WriteOutcome Unknown(RefusalReason reason) => new(WriteCertainty.Unknown, reason, default);
+}

@@ -1,0 +1,118 @@
+using RaftStore.Kv;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Waiters;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Writes;
+
+/// <summary>Writes whose entries are in this node's log, until readers see their effect and their callers have an answer. Pump thread.</summary>
+/// <param name="context">What the pump's parts share.</param>
+/// <param name="retry">Receives writes of local callers that were certainly not applied, to try them again.</param>
+/// <param name="finish">Ends a write that is no longer in any list.</param>
+internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)
+{
+    // By index, until the entry there is applied.
+    private readonly WriteTable _inLog = new();
+
+    // Applied, but not visible to readers yet.
+    private readonly List<WriteWaiter> _applied = [];
+
+    /// <summary>The number of writes.</summary>
+    public int Count => _inLog.Count + _applied.Count;
+
+    /// <summary>Adds a proposed write. Its entry has that index, and the term stored in the write.</summary>
+    public void Add(long index, WriteWaiter write)
+    {
+        write.Stage = WriteStage.Proposed;
+        _inLog.Add(index, write);
+    }
+
+    /// <summary>Records an applied entry. <see cref="StatePublished"/> reports it to the writes at its index.</summary>
+    public void EntryApplied(EntryId entry, in KvResult result)
+    {
+        if (_inLog.Count == 0)
+        {
+            return;
+        }
+
+        while (_inLog.Find(entry.Index) is WriteWaiter write)
+        {
+            _inLog.Remove(write);
+            write.Stage = WriteStage.Applied;
+            write.Outcome = OutcomeOf(write, entry, result);
+            _applied.Add(write);
+        }
+    }
+
+    /// <summary>Answers the applied writes, because readers can now see them.</summary>
+    public void StatePublished()
+    {
+        foreach (WriteWaiter write in _applied)
+        {
+            bool mayRetry = write.IsLocal && write.Outcome.Certainty == WriteCertainty.NotApplied && write.DeadlineMs > context.NowMs;
+            if (mayRetry)
+            {
+                retry(write);
+            }
+            else
+            {
+                finish(write, write.Outcome);
+            }
+        }
+
+        _applied.Clear();
+    }
+
+    /// <summary>Handles a snapshot that replaced the log up to <paramref name="index"/>. It is unknown whether it includes the writes that were waiting
+    /// there.</summary>
+    public void SnapshotInstalled(long index)
+    {
+        StatePublished();
+        for (WriteWaiter? write = _inLog.First; write is not null;)
+        {
+            WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
+            if (write.Key <= index)
+            {
+                _inLog.Remove(write);
+                finish(write, new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
+            }
+
+            write = next;
+        }
+    }
+
+    /// <summary>Handles a write that timed out before its entry was applied.</summary>
+    public void Expired(WriteWaiter write)
+    {
+        _inLog.Remove(write);
+        finish(write, new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
+    }
+
+    /// <summary>Ends all writes, because the node is stopping.</summary>
+    public void Stop()
+    {
+        StatePublished();
+        while (_inLog.First is WriteWaiter write)
+        {
+            _inLog.Remove(write);
+            finish(write, new WriteOutcome(WriteCertainty.Unknown, RefusalReason.ShuttingDown, default));
+        }
+    }
+
+    private WriteOutcome OutcomeOf(WriteWaiter write, EntryId entry, in KvResult result)
+    {
+        if (write.Term != entry.Term)
+        {
+            // Another term's entry is committed at that index, so this one never will be (State Machine Safety, thesis §3.6.3).
+            return new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
+        }
+
+        // In a quarantine the write is applied, but this node's result may differ from the others'.
+        return context.Divergence is null
+            ? new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.LimitTo(KvResult.MaxBytes))
+            : new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default);
+    }
+}
+
+/// <summary>Ends a write that is no longer in any list by answering its caller, or the member that forwarded it.</summary>
+internal delegate void WriteFinisher(WriteWaiter write, WriteOutcome outcome);

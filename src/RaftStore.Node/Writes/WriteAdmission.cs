@@ -1,0 +1,68 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Waiters;
+using RaftStore.Raft.Log;
+
+namespace RaftStore.Node.Writes;
+
+/// <summary>Decides for each write that this leader is about to propose whether there is room for it: in memory, on its own disk, and on the disks of
+/// a majority. Pump thread.</summary>
+internal sealed class WriteAdmission(LoopContext context, LogState log)
+{
+    private long _bytesLeft;
+    private long _logCost;
+    private bool _isFirst;
+
+    /// <summary>Starts a new proposal.</summary>
+    public void Begin()
+    {
+        // The others can commit without this node's disk, so what waits for it is limited too. Large values count twice there.
+        _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.UnderWayBytes / 2);
+        _logCost = 0;
+        _isFirst = true;
+    }
+
+    /// <summary>Reserves room for one more write.</summary>
+    /// <returns><see cref="RefusalReason.None"/>, or why the write must be refused; null if it only has to wait for the disk.</returns>
+    public RefusalReason? TryTake(WriteWaiter write)
+    {
+        // Commands that free space are always accepted: deletions, compactions, and settings that shorten the history.
+        bool makesRoom = !KvCommand.MayGrow(write.Command.Span);
+        if (context.IsLowOnMemory && !makesRoom)
+        {
+            return RefusalReason.LowOnMemory;
+        }
+
+        long bytes = write.Command.Length + EntryBatch.EntryHeaderBytes;
+        if (bytes > _bytesLeft && (context.Core.UnappliedBytes > 0 || !log.IsIdle || !_isFirst))
+        {
+            return RefusalReason.Overloaded;
+        }
+
+        bool isAlone = _isFirst && log.IsIdle;
+        long costWithIt = _logCost + LogState.CostOf(bytes);
+        bool fits = log.HasSpaceFor(isAlone ? bytes : costWithIt, makesRoom);
+        bool neverFits = !fits && isAlone && !log.IsPreallocating;
+        if (neverFits && !makesRoom)
+        {
+            log.Lacks(costWithIt);
+        }
+
+        if (neverFits || (!makesRoom && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
+        {
+            // If others have room, this leader is about to hand over to one of them. The node that forwarded a write should not send it again at once.
+            bool handsOver = !makesRoom && !log.HasSpace && context.Core.HasCapacityOnMajority && !context.Core.Configuration.IsSoleVoter(context.Self);
+            return !handsOver ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
+        }
+
+        if (!fits)
+        {
+            return null;
+        }
+
+        _bytesLeft -= bytes;
+        _logCost = costWithIt;
+        _isFirst = false;
+        return RefusalReason.None;
+    }
+}

@@ -1,0 +1,310 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Waiters;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Writes;
+
+/// <summary>Handles every write on this node. It proposes them if this node leads, and forwards them if another node does. If there is no leader,
+/// they wait until their deadline, or until the wait is hopeless. A write is retried only if it was certainly not applied. Pump thread.</summary>
+internal sealed class WritePath : LoopComponent
+{
+    private readonly LoopContext _context;
+    private readonly WriteAdmission _room;
+    private readonly LeaderlessTimer _absence;
+    private readonly ForwardResponder _replies;
+    private readonly ForwardHandler _intake;
+    private readonly Forwarder _forwarder;
+
+    // Writes not proposed or forwarded yet: from callers here and, if this node leads, from other members.
+    private readonly WaiterList<WriteWaiter> _waiting = new();
+    private int _waitingOfOthers;
+    private readonly List<WriteWaiter> _candidates = [];
+    private ReadOnlyMemory<byte>[] _payloads = new ReadOnlyMemory<byte>[64];
+
+    public WritePath(LoopContext context, LogState log, LeaderlessTimer absence, WaiterPool<WriteWaiter> pool)
+    {
+        _context = context;
+        _room = new WriteAdmission(context, log);
+        _absence = absence;
+        _replies = new ForwardResponder(context);
+        _intake = new ForwardHandler(context, pool, _replies, TakeOfOther);
+        _forwarder = new Forwarder(context, _waiting, Finish);
+        Proposed = new ProposedWrites(context, Retry, Finish);
+    }
+
+    /// <summary>The writes that are in this node's log.</summary>
+    public ProposedWrites Proposed { get; }
+
+    /// <summary>Unfinished writes, whether waiting, in the log, or with the leader.</summary>
+    public int Count => _waiting.Count + Proposed.Count + _forwarder.Count;
+
+    /// <summary>Runs of members whose forwarded writes are remembered.</summary>
+    public int RememberedSenders => _intake.RememberedSenders;
+
+    public override void Listen(InputRouter inputs)
+    {
+        inputs.Add<WriteWaiter>(Take);
+        inputs.Add<ForwardInput>(Take);
+        inputs.Add<ForwardQuery>(_intake.Take);
+        inputs.Add<ForwardResponse>(_forwarder.Take);
+        inputs.Add<PeerChange>(_forwarder.Take);
+    }
+
+    private void Take(WriteWaiter write)
+    {
+        if (write.DeadlineMs <= _context.NowMs)
+        {
+            Finish(write, WriteCertainty.NotApplied, RefusalReason.TimedOut);
+            return;
+        }
+
+        if (_context.StateRefusal is not RefusalReason.None and RefusalReason refusal)
+        {
+            Finish(write, WriteCertainty.NotApplied, refusal);
+            return;
+        }
+
+        if (_absence.IsLong && !write.WaitsForLeader)
+        {
+            Finish(write, WriteCertainty.NotApplied, _context.Core.Leader.IsNone ? RefusalReason.NoLeader : RefusalReason.TimedOut);
+            return;
+        }
+
+        write.Stage = WriteStage.Waiting;
+        _context.Deadlines.Add(write);
+        _waiting.Add(write);
+    }
+
+    private void Take(ForwardInput arrival)
+    {
+        if (_context.IsLeader)
+        {
+            _intake.Lead(_context.Core.Term);
+        }
+
+        _intake.Take(arrival);
+    }
+
+    /// <summary>Proposes or forwards all waiting writes at once.</summary>
+    public override void Push()
+    {
+        if (_context.IsLeader)
+        {
+            _intake.Lead(_context.Core.Term);
+            if (_waiting.Count > 0)
+            {
+                Propose();
+            }
+
+            return;
+        }
+
+        RefuseOthers();
+        _forwarder.Push();
+    }
+
+    /// <summary>Handles a write that timed out; the wheel has already removed it.</summary>
+    public void Expired(WriteWaiter write)
+    {
+        if (write.Stage == WriteStage.Applied)
+        {
+            // Its outcome is known, and the caller is about to get it.
+            return;
+        }
+
+        _context.Counters.TimedOutWrites++;
+        switch (write.Stage)
+        {
+            case WriteStage.Waiting:
+                TakeOut(write);
+                Finish(write, WriteCertainty.NotApplied, RefusalReason.NoLeader);
+                break;
+            case WriteStage.Proposed:
+                Proposed.Expired(write);
+                break;
+            case WriteStage.Forwarded or WriteStage.Committed:
+                _forwarder.Remove(write);
+                Finish(write, WriteCertainty.Unknown, RefusalReason.TimedOut);
+                break;
+            default:
+                throw new NotSupportedException($"Unknown stage {write.Stage}.");
+        }
+    }
+
+    public override void Tick()
+    {
+        _forwarder.Tick();
+        foreach (WriteWaiter write in _absence.GivingUp(_waiting))
+        {
+            Refuse(write, RefusalReason.NoLeader);
+        }
+    }
+
+    public override void Applied() => _forwarder.FinishApplied();
+
+    /// <summary>Sends other members the answers from this pass.</summary>
+    public override void EndPass() => _replies.Flush();
+
+    public override void Stop()
+    {
+        Proposed.Stop();
+        while (_waiting.First is WriteWaiter write)
+        {
+            Refuse(write, RefusalReason.ShuttingDown);
+        }
+
+        _forwarder.Stop();
+        _replies.Flush();
+    }
+
+    private void Propose()
+    {
+        Gather();
+        if (_candidates.Count == 0)
+        {
+            return;
+        }
+
+        if (_payloads.Length < _candidates.Count)
+        {
+            _payloads = new ReadOnlyMemory<byte>[Math.Max(_candidates.Count, _payloads.Length * 2)];
+        }
+
+        for (int i = 0; i < _candidates.Count; i++)
+        {
+            _payloads[i] = _candidates[i].Command;
+        }
+
+        for (int first = 0; first < _candidates.Count;)
+        {
+            int count = CountForOneProposal(first);
+            ProposeResult result = _context.Core.Propose(_payloads.AsSpan(first, count));
+            for (int place = 0; place < count; place++)
+            {
+                HaveProposed(_candidates[first + place], result, place);
+            }
+
+            first += count;
+        }
+
+        Array.Clear(_payloads, 0, _candidates.Count);
+        _candidates.Clear();
+    }
+
+    // An expensive command ends its batch. Only between batches do writes become visible, and is memory reclaimed.
+    private int CountForOneProposal(int first)
+    {
+        int last = first;
+        while (last < _candidates.Count - 1 && !KvCommand.MayBeExpensive(_payloads[last].Span))
+        {
+            last++;
+        }
+
+        return last - first + 1;
+    }
+
+    /// <summary>Takes the waiting writes for which there is room, in order of arrival. Those that only have to wait for the disk keep waiting.</summary>
+    private void Gather()
+    {
+        _room.Begin();
+        while (_waiting.First is WriteWaiter write && _room.TryTake(write) is RefusalReason reason)
+        {
+            if (reason == RefusalReason.None)
+            {
+                TakeOut(write);
+                _candidates.Add(write);
+            }
+            else
+            {
+                Refuse(write, reason);
+            }
+        }
+    }
+
+    /// <summary>Refuses writes from other members, because this node does not lead and a write is never forwarded twice.</summary>
+    private void RefuseOthers()
+    {
+        for (WriteWaiter? write = _waiting.First; write is not null && _waitingOfOthers > 0;)
+        {
+            WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
+            if (!write.IsLocal)
+            {
+                Refuse(write, RefusalReason.NoLeader);
+            }
+
+            write = next;
+        }
+    }
+
+    private void TakeOfOther(WriteWaiter write)
+    {
+        _context.Deadlines.Add(write);
+        _waiting.Add(write);
+        _waitingOfOthers++;
+    }
+
+    private void Refuse(WriteWaiter write, RefusalReason reason)
+    {
+        TakeOut(write);
+        Finish(write, WriteCertainty.NotApplied, reason);
+    }
+
+    private void TakeOut(WriteWaiter write)
+    {
+        _waiting.Remove(write);
+        _waitingOfOthers -= write.IsLocal ? 0 : 1;
+    }
+
+    private void HaveProposed(WriteWaiter write, ProposeResult result, int place)
+    {
+        switch (result.Status)
+        {
+            case ProposeStatus.Appended:
+                _context.Counters.Proposals++;
+                _context.Counters.ForwardedWritesServed += write.IsLocal ? 0 : 1;
+                _context.ReleaseBytes(write);
+                write.Term = result.Term;
+                Proposed.Add(result.FirstIndex + place, write);
+                break;
+            case ProposeStatus.Overloaded:
+                Finish(write, WriteCertainty.NotApplied, RefusalReason.Overloaded);
+                break;
+            case ProposeStatus.NotLeader when write.IsLocal:
+                Retry(write);
+                break;
+            case ProposeStatus.NotLeader:
+                Finish(write, WriteCertainty.NotApplied, RefusalReason.NoLeader);
+                break;
+            default:
+                throw new NotSupportedException($"Unknown status {result.Status}.");
+        }
+    }
+
+    private void Retry(WriteWaiter write)
+    {
+        write.Stage = WriteStage.Waiting;
+        _waiting.Add(write);
+    }
+
+    private void Finish(WriteWaiter write, WriteCertainty certainty, RefusalReason reason) => Finish(write, new WriteOutcome(certainty, reason, default));
+
+    /// <summary>Ends a write that is no longer in any list.</summary>
+    private void Finish(WriteWaiter write, WriteOutcome outcome)
+    {
+        _context.Counters.RefusedWrites += outcome.Reason is RefusalReason.Overloaded or RefusalReason.DiskFull or RefusalReason.LowOnMemory ? 1 : 0;
+        _context.Deadlines.Remove(write);
+        _context.ReleaseBytes(write);
+        _context.ReleaseWaiter();
+        if (write.IsLocal)
+        {
+            _context.Completions.Add(write, outcome);
+            return;
+        }
+
+        // If the outcome is unknown, the caller has given up or learns it from the lost connection.
+        _replies.Add(write.Origin, write.OriginId, ForwardHandler.OutcomeOf(outcome), outcome.Result);
+        write.Reset();
+    }
+}

@@ -1,0 +1,40 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.Tests.Pump;
+
+public sealed class InputRouterTests
+{
+    private readonly TestNode _node = new TestCluster(3).Nodes[0];
+
+    [Fact]
+    public void Take_TypeWantedByTwoParts_GoesToBothInOrder()
+    {
+        InputRouter routes = new(_node.Replica.Core);
+        List<string> taken = [];
+        routes.Add<MemoryReport>(_ => taken.Add("first"));
+        routes.Add<LogFinished>(_ => taken.Add("another type"));
+        routes.Add<MemoryReport>(_ => taken.Add("second"));
+
+        routes.Take(new MemoryReport(IsLow: true));
+
+        Assert.Equal(["first", "second"], taken);
+    }
+
+    [Fact]
+    public void Take_MessageWantedByNoPart_GoesToTheCore()
+    {
+        InputRouter routes = new(_node.Replica.Core);
+        long term = _node.Replica.Core.Term + 5;
+
+        routes.Take(new Heartbeat(new NodeId(2), new NodeId(1), term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, CommitAtEcho: 0));
+
+        Assert.Equal(term, _node.Replica.Core.Term);
+    }
+
+    [Fact]
+    public void Take_UnknownInput_Throws()
+        => Assert.Throws<NotSupportedException>(() => new InputRouter(_node.Replica.Core).Take("no input"));
+}
