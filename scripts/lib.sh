@@ -110,7 +110,7 @@ build_product_locked() {
 
   generation=$(date +%Y%m%d-%H%M%S)-$$
   mkdir -p "$BUILD_DIR/$generation"
-  cp -R "$REPO/src/RaftStore.Server/bin/Release/net10.0" "$BUILD_DIR/$generation/raftstore"
+  cp -R "$REPO/src/raftstore/bin/Release/net10.0" "$BUILD_DIR/$generation/raftstore"
   cp -R "$REPO/src/kvctl/bin/Release/net10.0" "$BUILD_DIR/$generation/kvctl"
   printf '%s' "$fingerprint" >"$BUILD_DIR/$generation/fingerprint"
   ln -sfn "$generation" "$BUILD_DIR/next"

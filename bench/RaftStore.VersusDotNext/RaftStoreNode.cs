@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Transport;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
@@ -12,7 +13,6 @@ using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Peers;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;

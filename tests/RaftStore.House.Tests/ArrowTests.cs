@@ -11,12 +11,15 @@ public sealed class ArrowTests
         ["RaftStore.Storage"] = ["RaftStore.Raft"],
         ["RaftStore.Kv"] = [],
         ["RaftStore.Node"] = ["RaftStore.Kv", "RaftStore.Raft", "RaftStore.Storage"],
-        ["RaftStore.Server"] = ["RaftStore.Etcd", "RaftStore.Node"],
+        ["RaftStore.Cluster"] = ["RaftStore.Node"],
+        ["RaftStore.Services"] = ["RaftStore.Cluster"],
+        ["RaftStore.Server"] = ["RaftStore.Etcd", "RaftStore.Services"],
+        ["raftstore"] = ["RaftStore.Server"],
         ["RaftStore.Client"] = [],
         ["RaftStore.Etcd"] = [],
         ["RaftStore.Verification"] = [],
         ["RaftStore.Simulation"] = ["RaftStore.Node", "RaftStore.Verification"],
-        ["kvctl"] = ["RaftStore.Client", "RaftStore.Etcd", "RaftStore.Node", "RaftStore.Simulation", "RaftStore.Verification"],
+        ["kvctl"] = ["RaftStore.Client", "RaftStore.Cluster", "RaftStore.Etcd", "RaftStore.Simulation", "RaftStore.Verification"],
     };
 
     [Fact]
@@ -49,7 +52,7 @@ public sealed class ArrowTests
         const string Project = """<Project><ItemGroup><ProjectReference Include="..\RaftStore.Node\RaftStore.Node.csproj" /></ItemGroup></Project>""";
 
         Assert.Equal(["RaftStore.Kv -> RaftStore.Node"], Violations("RaftStore.Kv", Project));
-        Assert.Empty(Violations("RaftStore.Server", Project));
+        Assert.Empty(Violations("RaftStore.Cluster", Project));
     }
 
     private static IEnumerable<string> Violations(string project, string xml)

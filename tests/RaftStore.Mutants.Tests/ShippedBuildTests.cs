@@ -10,7 +10,7 @@ public sealed class ShippedBuildTests
     // Taken from the folder of this test: bin/CONFIGURATION/net10.0.
     private static readonly string Configuration = Path.GetFileName(Path.GetDirectoryName(AppContext.BaseDirectory.TrimEnd('/')))!;
 
-    private static readonly string[] Programs = ["RaftStore.Server", "kvctl", "RaftStore.Simulation"];
+    private static readonly string[] Programs = ["raftstore", "kvctl", "RaftStore.Simulation"];
 
     public static TheoryData<string> Libraries => [.. Paths];
 
@@ -25,7 +25,7 @@ public sealed class ShippedBuildTests
         string[] names = [.. Paths.Select(path => Path.GetFileNameWithoutExtension(path)).Distinct()];
 
         string[] expected = ["RaftStore.Raft", "RaftStore.Storage", "RaftStore.Kv", "RaftStore.Node", "RaftStore.Client", "RaftStore.Verification",
-            "raftstore", "kvctl"];
+            "RaftStore.Cluster", "RaftStore.Services", "RaftStore.Server", "raftstore", "kvctl"];
         Assert.Empty(expected.Except(names));
     }
 

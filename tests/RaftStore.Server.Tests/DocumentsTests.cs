@@ -1,7 +1,8 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests;
 

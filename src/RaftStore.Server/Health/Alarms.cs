@@ -1,6 +1,6 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Node.Runtime;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Health;
 

@@ -1,7 +1,8 @@
 using System.Text;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Health;
 

@@ -1,5 +1,5 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Hosting;
 

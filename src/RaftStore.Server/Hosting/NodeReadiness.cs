@@ -1,13 +1,14 @@
 using System.Net.Sockets;
 using System.Text;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Hosting;
 
 /// <summary>Finds out when a starting node can serve, and tells gRPC connections and the service manager.</summary>
-internal sealed class NodeReadiness(NodeHost host, IHostApplicationLifetime lifetime, ILogger<NodeReadiness> log) : BackgroundService
+internal sealed class NodeReadiness(NodeHost host, NodeQuota quota, IHostApplicationLifetime lifetime, ILogger<NodeReadiness> log) : BackgroundService
 {
     /// <summary>How long a node that has a leader may take to catch up, in milliseconds. After that its clients had better hear an error.</summary>
     private const int CatchUpTimeoutMs = 30_000;
@@ -37,6 +38,8 @@ internal sealed class NodeReadiness(NodeHost host, IHostApplicationLifetime life
         {
             Notify("READY=1");
         }
+
+        await quota.RunAsync(stoppingToken);
     }
 
     /// <summary>Sends a state as sd_notify(3) describes it. Microsoft's package for systemd does so only if the parent process has that name.</summary>

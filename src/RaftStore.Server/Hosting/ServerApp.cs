@@ -5,14 +5,20 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Net.Http.Headers;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Limits;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Accounts;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Backup;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Limits;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Hosting;
 
@@ -76,7 +82,9 @@ internal static class ServerApp
         builder.Services.AddSingleton<Permissions>();
         builder.Services.AddSingleton<Passwords>();
         builder.Services.AddSingleton<Authenticator>();
-        builder.Services.AddSingleton(services => new AccessControl(services.GetRequiredService<Authenticator>(), services.GetRequiredService<Permissions>(),
+        builder.Services.AddSingleton<RequestAuthenticator>();
+        builder.Services.AddSingleton(services => new AccessControl(services.GetRequiredService<RequestAuthenticator>(),
+            services.GetRequiredService<Permissions>(),
             services.GetRequiredService<ClientLimits>(), settings.Audit is { } audit
                 ? new AuditLog(audit, settings.Name, services.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Audit")) : null));
         builder.Services.AddSingleton<NodeQuota>();
@@ -90,7 +98,6 @@ internal static class ServerApp
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageRoomBytes);
         builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<StoreService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
         builder.Services.AddHostedService<NodeHostService>();
-        builder.Services.AddHostedService(services => services.GetRequiredService<NodeQuota>());
         builder.Services.AddHostedService(services => services.GetRequiredService<NodeReadiness>());
 
         // By then every request has its outcome. What is left are clients that do not finish sending or reading.
@@ -132,7 +139,7 @@ internal static class ServerApp
 
         // If this category logs anything, the framework creates an Activity and a scope for every request. The API logs failed requests itself.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
-        builder.Logging.AddConfiguration(builder.Configuration.GetSection(SettingSources.LoggingSection));
+        builder.Logging.AddConfiguration(builder.Configuration.GetSection("Logging"));
 
         // We print no scopes, and Kestrel would keep one for each connection.
         builder.Services.Configure<LoggerFilterOptions>(filter => filter.CaptureScopes = false);

@@ -1,8 +1,6 @@
-using System.Net;
-
 namespace RaftStore.Server.Hosting;
 
-/// <summary>Log lines of the process (event ids 1000 to 1099) and of the client API (1100 to 1199). The ids are stable.</summary>
+/// <summary>Log lines of the process (event ids 1000 to 1099). The ids are stable.</summary>
 internal static partial class ServerLog
 {
     [LoggerMessage(1000, LogLevel.Information, "RaftStore {Version}: starting node {Name} with data in {DataPath}")]
@@ -23,19 +21,6 @@ internal static partial class ServerLog
 
     [LoggerMessage(1005, LogLevel.Debug, "The start failed")]
     public static partial void StartFailed(ILogger logger, Exception exception);
-
-    [LoggerMessage(1100, LogLevel.Error,
-        "A {Method} request failed in term {Term} at applied index {AppliedIndex}. The client was told that the outcome is unknown. Please report this")]
-    public static partial void RequestFailed(ILogger logger, string method, long term, long appliedIndex, Exception exception);
-
-    [LoggerMessage(1101, LogLevel.Warning,
-        "Closed the HTTP/2 connection from {Client}: it sent over {Limit} useless frames in a second. If it is your client, use longer deadlines")]
-    public static partial void Flood(ILogger logger, EndPoint? client, int limit);
-
-    [LoggerMessage(1102, LogLevel.Warning,
-        "The limit of {Limit} connections is reached ({Source}), and {Address} holds {Held}. Connections are closed, {Closed} so far. "
-        + "Make that client reuse its connections, or raise the limit")]
-    public static partial void ConnectionLimit(ILogger logger, int limit, string source, IPAddress address, int held, long closed);
 
     [LoggerMessage(1006, LogLevel.Information, "SIGHUP: reading the certificates again")]
     public static partial void Reloading(ILogger logger);

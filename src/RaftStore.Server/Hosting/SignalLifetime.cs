@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
-using RaftStore.Server.Security;
-using RaftStore.Server.Startup;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Server.Hosting;
 

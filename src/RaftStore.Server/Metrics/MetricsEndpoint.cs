@@ -1,16 +1,17 @@
 using System.Diagnostics;
 using System.Text;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Cluster.Transport;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Limits;
-using RaftStore.Server.Peers;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Memory;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Metrics;
 

@@ -12,7 +12,7 @@ internal static class ServerProgram
     public static string DotnetPath { get; } = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
 
     /// <summary><c>raftstore.dll</c>.</summary>
-    public static string DllPath { get; } = Find("RaftStore.Server", "raftstore.dll");
+    public static string DllPath { get; } = Find("raftstore", "raftstore.dll");
 
     /// <summary><c>kvctl.dll</c>.</summary>
     public static string KvctlPath { get; } = Find("kvctl", "kvctl.dll");

@@ -1,8 +1,8 @@
 using System.Reflection;
 using System.Text.Json.Nodes;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 

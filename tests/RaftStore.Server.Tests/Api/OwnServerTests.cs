@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 

@@ -1,5 +1,5 @@
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 

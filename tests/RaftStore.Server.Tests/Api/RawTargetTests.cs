@@ -1,7 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 

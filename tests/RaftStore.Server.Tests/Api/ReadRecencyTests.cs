@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 

@@ -5,8 +5,8 @@ using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Api;

@@ -3,9 +3,9 @@ using System.IO.Pipelines;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd;
-using RaftStore.Server.Limits;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Etcd;

@@ -1,10 +1,10 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using Grpc.Core;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Recovery;
-using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;

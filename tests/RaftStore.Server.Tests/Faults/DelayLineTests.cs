@@ -1,5 +1,5 @@
+using RaftStore.Cluster.Faults;
 using RaftStore.Node;
-using RaftStore.Server.Faults;
 
 namespace RaftStore.Server.Tests.Faults;
 

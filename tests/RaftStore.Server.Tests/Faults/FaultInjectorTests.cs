@@ -1,6 +1,6 @@
+using RaftStore.Cluster.Faults;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
-using RaftStore.Server.Faults;
 using RaftStore.Server.Tests.Startup;
 
 namespace RaftStore.Server.Tests.Faults;

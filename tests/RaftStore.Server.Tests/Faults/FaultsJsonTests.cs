@@ -1,5 +1,6 @@
 using System.Text;
-using RaftStore.Server.Faults;
+using RaftStore.Cluster.Faults;
+using RaftStore.Server.Api.Http;
 
 namespace RaftStore.Server.Tests.Faults;
 

@@ -1,5 +1,6 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using RaftStore.Cluster.Transport;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
@@ -9,9 +10,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Fuzzing;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Faults;
-using RaftStore.Server.Peers;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Fuzzing;
 

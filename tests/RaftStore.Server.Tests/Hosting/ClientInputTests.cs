@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 using RaftStore.Node.Threads;
-using RaftStore.Server.Hosting;
+using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Tests.Hosting;
 

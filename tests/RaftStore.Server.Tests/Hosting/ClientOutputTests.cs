@@ -2,11 +2,11 @@ using System.IO.Pipelines;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
+using RaftStore.Cluster.Settings;
 using RaftStore.Node.Threads;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Limits;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Tests.Hosting;
 

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Threading.RateLimiting;
-using RaftStore.Server.Hosting;
+using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Tests.Hosting;
 

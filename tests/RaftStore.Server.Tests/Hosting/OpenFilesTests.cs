@@ -1,4 +1,4 @@
-using RaftStore.Server.Hosting;
+using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Tests.Hosting;
 

@@ -1,5 +1,6 @@
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Http;
 

@@ -1,8 +1,9 @@
 using Microsoft.AspNetCore.Http;
+using RaftStore.Cluster.Settings;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Http;
 

@@ -1,6 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Http;
 

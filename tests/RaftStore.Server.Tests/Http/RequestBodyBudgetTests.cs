@@ -1,8 +1,8 @@
 using System.IO.Pipelines;
 using System.Net;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Http;
 

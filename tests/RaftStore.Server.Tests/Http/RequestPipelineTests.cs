@@ -1,14 +1,15 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Limits;
 using RaftStore.Server.Metrics;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Tests.Http;
 
@@ -42,7 +43,7 @@ public sealed class RequestPipelineTests : IDisposable
                 context.Response.StatusCode = StatusCodes.Status202Accepted;
                 return default;
             },
-            routes, _gate, new AccessControl(node.Server.Service<Authenticator>(), node.Server.Service<Permissions>(), _limits, log: null),
+            routes, _gate, new AccessControl(node.Server.Service<RequestAuthenticator>(), node.Server.Service<Permissions>(), _limits, log: null),
             new LeaderRedirect(host, common), _metrics, new FailedRequests(host, common, NullLogger.Instance));
     }
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftStore.Server.Bootstrap;
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Bootstrap;
+using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Server.Tests.Joining;
 

@@ -2,8 +2,9 @@ using System.Collections;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftStore.Server.Bootstrap;
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Bootstrap;
+using RaftStore.Cluster.Settings;
+using RaftStore.Daemon.CommandLine;
 
 namespace RaftStore.Server.Tests.Joining;
 
@@ -16,7 +17,7 @@ public sealed class JoinClientTests
         using var peerPort = new TcpListener(IPAddress.Loopback, 0);
         peerPort.Start();
         string url = $"http://{peerPort.LocalEndpoint}";
-        ServerSettings settings = SettingsLoader.Load(["--name", "n4", "--join", url], new Hashtable(), "/nowhere/appsettings.json", TextWriter.Null)!;
+        ServerSettings settings = SettingSources.Load(["--name", "n4", "--join", url], new Hashtable(), "/nowhere/appsettings.json", TextWriter.Null)!;
         using JoinClient exchange = new(settings, instance: 1, () => [url], credentials: null, NullLogger.Instance);
 
         Task running = exchange.RunAsync();

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
-using RaftStore.Server.Limits;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Limits;

@@ -1,4 +1,4 @@
-using RaftStore.Server.Limits;
+using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Tests.Limits;
 

@@ -1,6 +1,6 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
-using RaftStore.Server.Limits;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Tests.Limits;
 

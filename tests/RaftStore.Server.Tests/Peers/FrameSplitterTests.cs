@@ -1,5 +1,5 @@
+using RaftStore.Cluster.Transport;
 using RaftStore.Node;
-using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Tests.Peers;
 

@@ -1,6 +1,6 @@
+using RaftStore.Cluster.Transport;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
-using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Tests.Peers;
 

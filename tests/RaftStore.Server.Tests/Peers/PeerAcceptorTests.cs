@@ -1,8 +1,8 @@
 using System.Net.Sockets;
 using System.Text;
+using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 using RaftStore.Node.Messages;
-using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Tests.Peers;
 

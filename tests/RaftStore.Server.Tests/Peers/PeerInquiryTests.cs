@@ -1,11 +1,11 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Cluster.Transport;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
-using RaftStore.Server.Peers;
-using RaftStore.Server.Service;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Tests.Peers;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftStore.Server.Peers;
+using RaftStore.Cluster.Transport;
 
 namespace RaftStore.Server.Tests.Peers;
 

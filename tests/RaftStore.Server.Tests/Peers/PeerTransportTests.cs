@@ -1,12 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Peers;
 
 namespace RaftStore.Server.Tests.Peers;
 

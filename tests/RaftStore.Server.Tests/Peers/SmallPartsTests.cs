@@ -1,5 +1,6 @@
 using System.Net;
-using RaftStore.Server.Peers;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Transport;
 
 namespace RaftStore.Server.Tests.Peers;
 

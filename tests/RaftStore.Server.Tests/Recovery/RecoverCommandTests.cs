@@ -1,5 +1,5 @@
-using RaftStore.Server.Recovery;
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Settings;
+using RaftStore.Daemon.Recovery;
 
 namespace RaftStore.Server.Tests.Recovery;
 

@@ -1,10 +1,10 @@
+using RaftStore.Daemon.Recovery;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Recovery;
 using RaftStore.Storage;
 
 namespace RaftStore.Server.Tests.Recovery;

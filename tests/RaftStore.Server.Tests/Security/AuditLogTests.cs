@@ -4,12 +4,12 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Server.Security;
-using RaftStore.Server.Settings;
 using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Tests.Security;
 

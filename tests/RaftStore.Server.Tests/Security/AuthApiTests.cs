@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
-using RaftStore.Server.Security;
+using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 

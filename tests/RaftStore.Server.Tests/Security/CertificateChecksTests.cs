@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using RaftStore.Server.Security;
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Security;

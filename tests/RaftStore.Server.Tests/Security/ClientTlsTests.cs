@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftStore.Server.Security;
+using RaftStore.Cluster.Tls;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Security;

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Security;
 using RaftStore.Server.Tests.Peers;
 using RaftStore.Server.Tests.Startup;
 

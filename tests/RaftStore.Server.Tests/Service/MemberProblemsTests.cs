@@ -2,7 +2,7 @@ using RaftStore.Node;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Service;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Tests.Service;
 

@@ -1,6 +1,7 @@
 using RaftStore.Raft;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Startup;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Tests.Service;
 

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Service;
 

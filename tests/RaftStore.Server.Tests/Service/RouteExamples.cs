@@ -6,7 +6,7 @@ using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
+using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Service;
 

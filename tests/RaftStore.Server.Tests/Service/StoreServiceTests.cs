@@ -1,9 +1,11 @@
 using System.Text;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Tests.Service;
 

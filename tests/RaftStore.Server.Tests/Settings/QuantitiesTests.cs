@@ -1,4 +1,4 @@
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Server.Tests.Settings;
 

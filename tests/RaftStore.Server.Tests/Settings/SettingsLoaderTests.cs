@@ -1,5 +1,6 @@
 using System.Collections;
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Settings;
+using RaftStore.Daemon.CommandLine;
 
 namespace RaftStore.Server.Tests.Settings;
 
@@ -257,7 +258,7 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         StringWriter output = new();
 
-        Assert.Null(SettingsLoader.Load(["--help"], new Hashtable(), Missing, output));
+        Assert.Null(SettingSources.Load(["--help"], new Hashtable(), Missing, output));
 
         string help = output.ToString();
         foreach (SettingDefinition definition in SettingDefinitions.All)
@@ -273,7 +274,7 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         StringWriter output = new();
 
-        Assert.Null(SettingsLoader.Load(["--version"], new Hashtable(), Missing, output));
+        Assert.Null(SettingSources.Load(["--version"], new Hashtable(), Missing, output));
 
         Assert.Matches(@"^\d+\.\d+\.\d+", output.ToString());
     }
@@ -290,5 +291,5 @@ public sealed class SettingsLoaderTests : IDisposable
     private ServerSettings Load(params string[] arguments) => Load(arguments, [], Missing);
 
     private static ServerSettings Load(string[] arguments, Dictionary<string, string> environment, string file) =>
-        SettingsLoader.Load(arguments, environment, file, TextWriter.Null) ?? throw new InvalidOperationException("No settings.");
+        SettingSources.Load(arguments, environment, file, TextWriter.Null) ?? throw new InvalidOperationException("No settings.");
 }

@@ -1,7 +1,7 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Tests.Startup;
 

@@ -1,6 +1,6 @@
 using System.Reflection;
 using Microsoft.Extensions.Logging;
-using RaftStore.Server.Startup;
+using RaftStore.Cluster.Hosting;
 
 namespace RaftStore.Server.Tests.Startup;
 

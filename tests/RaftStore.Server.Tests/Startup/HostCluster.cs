@@ -1,12 +1,12 @@
 using System.Collections.Immutable;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Tests.Startup;
 

@@ -1,5 +1,5 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Raft;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Tests.Startup;
 

@@ -1,7 +1,7 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Raft;
-using RaftStore.Server.Startup;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Startup;

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Raft;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
 

@@ -1,7 +1,7 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
-using RaftStore.Server.Startup;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Startup;

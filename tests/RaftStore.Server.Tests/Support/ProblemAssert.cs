@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Support;
 

@@ -1,6 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Watches;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Tests.Watches;
 

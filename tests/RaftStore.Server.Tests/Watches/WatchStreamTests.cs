@@ -1,10 +1,11 @@
 using System.Net.Http.Json;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Service;
 using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Server.Watches;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Tests.Watches;
 

@@ -1,6 +1,6 @@
 using System.IO.Compression;
 using Grpc.Net.Compression;
-using RaftStore.Server.Service;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,8 +1,8 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,9 +1,9 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Limits;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 

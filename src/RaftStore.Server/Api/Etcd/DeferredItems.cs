@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Numerics;
+using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Limits;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,11 +1,14 @@
 using Grpc.AspNetCore.Server.Model;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd.Backups;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Accounts;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Backup;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,15 +1,17 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Accounts;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
-internal sealed class EtcdAuthService(NodeHost host, AuthService auth, Security.Passwords passwords)
+internal sealed class EtcdAuthService(NodeHost host, AuthService auth, Passwords passwords)
 {
     private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
@@ -199,7 +201,7 @@ internal sealed class EtcdAuthService(NodeHost host, AuthService auth, Security.
     /// <param name="hashed">If it is given, it counts instead of the password.</param>
     private async Task<string> HashAsync(string? password, string? hashed)
     {
-        (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? Security.Passwords.ReadBcrypt(hashed)
+        (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? Passwords.ReadBcrypt(hashed)
             : password is { Length: > 0 } ? await passwords.HashAsync(password) : (AuthAccount.LockedSecret, null);
         return hash ?? throw EtcdErrors.Of(unusable!);
     }

@@ -1,4 +1,4 @@
-using RaftStore.Server.Service;
+using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,8 +1,9 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Members;
 using EtcdMember = RaftStore.Etcd.Member;
 using Member = RaftStore.Raft.Member;
 

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using RaftStore.Kv.Auth;
-using RaftStore.Server.Service;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 

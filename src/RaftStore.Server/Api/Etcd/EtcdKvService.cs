@@ -1,4 +1,5 @@
 using Grpc.Core;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
@@ -7,8 +8,9 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,13 +1,15 @@
 using System.Threading.Channels;
 using Grpc.Core;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

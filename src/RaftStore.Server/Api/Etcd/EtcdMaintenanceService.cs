@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
@@ -10,9 +12,11 @@ using RaftStore.Raft;
 using RaftStore.Raft.Roles;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Health;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Limits;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Etcd;
 

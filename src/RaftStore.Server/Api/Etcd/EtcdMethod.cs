@@ -3,7 +3,9 @@ using Grpc.Core;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 

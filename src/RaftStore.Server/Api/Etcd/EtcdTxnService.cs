@@ -1,10 +1,10 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Reads;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

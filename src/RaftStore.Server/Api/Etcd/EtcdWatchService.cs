@@ -1,7 +1,7 @@
 using Grpc.Core;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,7 +1,7 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Watches;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -7,7 +7,8 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

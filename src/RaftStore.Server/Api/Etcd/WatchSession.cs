@@ -1,12 +1,13 @@
 using System.Runtime.ExceptionServices;
 using Grpc.Core;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
-using RaftStore.Server.Watches;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 

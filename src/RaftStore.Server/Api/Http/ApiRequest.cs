@@ -1,5 +1,5 @@
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 using System.Net;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

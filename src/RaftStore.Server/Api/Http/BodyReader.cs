@@ -2,8 +2,8 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Settings;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

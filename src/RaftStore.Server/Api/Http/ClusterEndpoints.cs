@@ -1,15 +1,17 @@
 using System.Globalization;
 using System.Text.Json;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Memory;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 

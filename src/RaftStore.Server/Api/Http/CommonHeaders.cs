@@ -1,6 +1,6 @@
 using System.Globalization;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Raft;
-using RaftStore.Server.Startup;
 
 namespace RaftStore.Server.Api.Http;
 

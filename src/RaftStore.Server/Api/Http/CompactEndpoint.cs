@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftStore.Kv.Commands;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

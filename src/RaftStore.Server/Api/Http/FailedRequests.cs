@@ -1,7 +1,8 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Limits;
 using RaftStore.Server.Api.Etcd;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -71,7 +72,7 @@ internal sealed class FailedRequests(NodeHost host, CommonHeaders common, ILogge
     {
         if (_failures.TryPass(Environment.TickCount64, out _))
         {
-            ServerLog.RequestFailed(log, context.Request.Method, host.Replica?.Status.Term ?? 0, host.Replica?.Status.AppliedIndex ?? 0, exception);
+            ClientLog.RequestFailed(log, context.Request.Method, host.Replica?.Status.Term ?? 0, host.Replica?.Status.AppliedIndex ?? 0, exception);
         }
 
         if (context.Response.HasStarted)

@@ -1,7 +1,7 @@
+using RaftStore.Cluster.Faults;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Faults;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -2,7 +2,8 @@ using System.Globalization;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Service;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,7 +1,7 @@
 using System.Collections.Frozen;
 using System.Net;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Settings;
+using RaftStore.Cluster.Settings;
+using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Api.Http;
 

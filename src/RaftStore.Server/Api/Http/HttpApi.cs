@@ -1,16 +1,23 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http.Auth;
 using RaftStore.Server.Api.Http.Leases;
 using RaftStore.Server.Api.Http.Locks;
 using RaftStore.Server.Api.Http.Transactions;
 using RaftStore.Server.Api.Http.Watches;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Health;
-using RaftStore.Server.Hosting;
 using RaftStore.Server.Metrics;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Accounts;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Backup;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Locks;
+using RaftStore.Services.Members;
+using RaftStore.Services.Memory;
 
 namespace RaftStore.Server.Api.Http;
 

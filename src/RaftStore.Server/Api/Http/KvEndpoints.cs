@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.ObjectPool;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -2,8 +2,10 @@ using System.Buffers;
 using System.IO.Pipelines;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -5,8 +5,9 @@ using System.Runtime.CompilerServices;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

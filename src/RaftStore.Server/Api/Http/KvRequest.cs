@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Server.Service;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,10 +1,10 @@
 using System.Globalization;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Api.Http.Leases;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

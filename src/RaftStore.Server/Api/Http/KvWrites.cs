@@ -4,7 +4,8 @@ using System.Runtime.CompilerServices;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,6 +1,6 @@
+using RaftStore.Cluster.Hosting;
 using RaftStore.Raft;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
+using RaftStore.Cluster.Settings;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

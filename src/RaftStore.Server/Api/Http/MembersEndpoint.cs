@@ -1,9 +1,10 @@
 using System.Text.Json;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Http;
 

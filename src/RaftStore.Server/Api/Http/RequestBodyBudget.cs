@@ -1,5 +1,5 @@
 using System.Net;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,10 +1,9 @@
 using Microsoft.Extensions.Primitives;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Node;
-using RaftStore.Server.Limits;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
-using RaftStore.Server.Startup;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -4,11 +4,12 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Limits;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Metrics;
-using RaftStore.Server.Security;
-using RaftStore.Server.Service;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

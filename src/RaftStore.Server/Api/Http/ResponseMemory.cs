@@ -1,7 +1,7 @@
+using RaftStore.Cluster.Limits;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Limits;
-using RaftStore.Server.Service;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

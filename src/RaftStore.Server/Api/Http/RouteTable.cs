@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
-using RaftStore.Server.Service;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

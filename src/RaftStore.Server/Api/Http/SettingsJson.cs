@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

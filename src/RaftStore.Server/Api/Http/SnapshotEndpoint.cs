@@ -3,10 +3,11 @@ using System.Globalization;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Node;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Backup;
+using RaftStore.Services.Errors;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Http;

@@ -1,6 +1,6 @@
 using System.Text;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 

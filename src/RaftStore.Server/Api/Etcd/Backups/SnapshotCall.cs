@@ -1,10 +1,11 @@
 using System.Buffers;
 using System.Security.Cryptography;
 using Grpc.Core;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Node;
-using RaftStore.Server.Service;
-using RaftStore.Server.Startup;
+using RaftStore.Services.Backup;
+using RaftStore.Services.Errors;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Etcd.Backups;

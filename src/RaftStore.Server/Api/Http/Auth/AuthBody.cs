@@ -1,8 +1,9 @@
 using System.Text.Json;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
 

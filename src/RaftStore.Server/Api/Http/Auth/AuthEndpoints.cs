@@ -2,7 +2,9 @@ using System.Text.Json;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Service;
+using RaftStore.Services.Accounts;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
 

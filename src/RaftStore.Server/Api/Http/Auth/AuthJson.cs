@@ -2,7 +2,9 @@ using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Kv.Auth;
-using RaftStore.Server.Service;
+using RaftStore.Services.Accounts;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
 

@@ -3,13 +3,14 @@ using System.Globalization;
 using System.IO.Pipelines;
 using System.Text.Json;
 using System.Text.Unicode;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http.Leases;
 

@@ -1,5 +1,5 @@
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Service;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Leases;
 

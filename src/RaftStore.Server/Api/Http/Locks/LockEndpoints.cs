@@ -1,11 +1,14 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Api.Http.Leases;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Locks;
 
 namespace RaftStore.Server.Api.Http.Locks;
 

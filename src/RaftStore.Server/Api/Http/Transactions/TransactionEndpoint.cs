@@ -1,8 +1,9 @@
 using System.Text.Json;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

@@ -1,13 +1,13 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Api.Http.Leases;
-using RaftStore.Server.Service;
-using RaftStore.Server.Settings;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

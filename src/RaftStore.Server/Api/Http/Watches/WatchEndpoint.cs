@@ -3,9 +3,10 @@ using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Hosting;
-using RaftStore.Server.Service;
-using RaftStore.Server.Watches;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;
 

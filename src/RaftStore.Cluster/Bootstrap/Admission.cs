@@ -1,0 +1,322 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Cluster.Bootstrap;
+
+/// <summary>Gets this node into a cluster: it founds one with the nodes in a list, joins a running one, or finds out through DNS which of the two to do.
+/// Afterwards it keeps answering founders, and finds members that have moved.</summary>
+internal sealed class Admission : IDisposable
+{
+    /// <summary>How often an empty founder asks a formed cluster whether it is expected there, and how long it waits for an answer, in milliseconds.</summary>
+    private const int InquiryIntervalMs = 1000;
+
+    private readonly ServerSettings _settings;
+    private readonly DataDirectory _directory;
+    private readonly NodeIdentity? _identity;
+    private readonly PeerIdentity _self;
+    private readonly PeerNetwork _network;
+    private readonly ILogger _log;
+    private readonly Action<NodeIdentity> _run;
+    private readonly Action<Exception> _fail;
+    private readonly BootstrapState _course;
+
+    /// <summary>Held during each step and during shutdown, so that nothing starts after the shutdown.</summary>
+    private readonly Lock _gate = new();
+    private readonly DiscoveryClient? _discovery;
+    private BootstrapClient? _formation;
+    private JoinClient? _join;
+    private PeerTransport? _transport;
+    private ImmutableArray<string> _joinUrls;
+    private bool _isStopped; // under _gate
+
+    /// <summary>Prepares everything, but does not connect yet.</summary>
+    /// <param name="settings">The server's settings.</param>
+    /// <param name="directory">The open data directory; the caller still owns it.</param>
+    /// <param name="identity">The identity in it; null if it is empty.</param>
+    /// <param name="founders">The list from <c>--cluster</c>, or this node alone.</param>
+    /// <param name="network">What the peer connections need.</param>
+    /// <param name="log">Where to log.</param>
+    /// <param name="run">Called with the durable identity once this node belongs to a cluster; it may block.</param>
+    /// <param name="fail">Called if this node can never belong to one.</param>
+    public Admission(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration founders, PeerNetwork network, ILogger log,
+        Action<NodeIdentity> run, Action<Exception> fail)
+    {
+        _settings = settings;
+        _directory = directory;
+        _identity = identity;
+        _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
+        _network = network;
+        _log = log;
+        _run = run;
+        _fail = fail;
+        _joinUrls = settings.Join;
+        ulong life = DrawRandom();
+        PeerDiscovery? search = null;
+        if (settings.Discover is { } target)
+        {
+            IHostResolver resolver = target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
+            search = new PeerDiscovery(settings.Name, settings.PeerAdvertise, life, settings.BootstrapExpect);
+            _discovery = new DiscoveryClient(target, resolver, _self, search, network) { Unserved = UnservedAddresses.Of(settings.PeerListen) };
+        }
+
+        PeerInfo self = new()
+        {
+            Name = _self.Name,
+            Stage = NodeStage.Unknown,
+            Incarnation = life,
+            PeerAddress = _self.PeerAddress,
+            ClientAddress = _self.ClientAddress,
+            UnservedAddresses = _discovery?.Unserved ?? [],
+        };
+        bool isGiven = identity is not null || (settings.Join.IsEmpty && search is null);
+        _course = new BootstrapState(self, search, identity, isGiven ? founders : null);
+        Reception = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
+        if (_course.InitialMembers is { } list)
+        {
+            Form(list, identity);
+        }
+    }
+
+    /// <summary>Serves connections on the peer port.</summary>
+    public PeerAcceptor Reception { get; }
+
+    /// <summary>What this node is waiting for, in one sentence; empty if nothing.</summary>
+    public string Detail => Volatile.Read(ref _join)?.Detail
+        ?? (Volatile.Read(ref _formation)?.Detail is { Length: > 0 } detail ? detail : _discovery?.Detail ?? "");
+
+    private bool IsFormed => _identity is { State: BootstrapPhase.Formed };
+
+    /// <summary>Starts looking for a cluster if this node has none. The peer port must be listening, because the cluster checks whether this node
+    /// answers.</summary>
+    /// <exception cref="DataDirectoryException">The data directory contradicts the settings.</exception>
+    public void Begin()
+    {
+        if (IsFormed)
+        {
+            _discovery?.Start(conclude: null);
+        }
+        else if (!_settings.Join.IsEmpty)
+        {
+            Join();
+        }
+        else if (_discovery is not null)
+        {
+            _formation?.Start(OnFormationOver, _fail);
+            _discovery.Start(Conclude);
+        }
+        else
+        {
+            _formation!.Start(OnFormationOver, _fail);
+            _ = Task.Run(WaitToBeAddedAsync);
+        }
+    }
+
+    /// <summary>From now on members are served, because the node is running.</summary>
+    public void Enter(PeerTransport transport)
+    {
+        Volatile.Write(ref _transport, transport);
+        _course.BecameMember(transport.Self.Cluster, transport.Self.Id);
+        Reception.Open(transport);
+        _discovery?.Settle();
+    }
+
+    /// <summary>Addresses where DNS found that node. Also starts another search, because the caller could not reach it at its known address.</summary>
+    public IReadOnlyList<string> FindMoved(string name)
+    {
+        if (_discovery is null)
+        {
+            return [];
+        }
+
+        _discovery.Want();
+        return _discovery.Book.Find(name);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _discovery?.Dispose();
+        lock (_gate)
+        {
+            _isStopped = true;
+            _formation?.Dispose();
+            _join?.Dispose();
+        }
+    }
+
+    private static ulong DrawRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+
+    private PeerInfo RespondToProbe(string asker, string address) => _course.RespondToProbe(asker, address, Environment.TickCount64) with
+    {
+        ExpectsSender = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
+    };
+
+    /// <summary>While this founder's directory is empty: joins the others' cluster as soon as an operator has added this node, as after a restore.</summary>
+    private async Task WaitToBeAddedAsync()
+    {
+        while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())
+        {
+            await Task.Delay(InquiryIntervalMs);
+        }
+    }
+
+    /// <summary>Joins the formed cluster of the other founders, if it has a learner for this node. So <c>--cluster</c> also serves after a lost disk.</summary>
+    /// <returns>True if this node joins.</returns>
+    private async Task<bool> JoinIfExpectedAsync()
+    {
+        PeerProbe[] probes = await Task.WhenAll((Volatile.Read(ref _formation)?.OthersIfFormed ?? [])
+            .Select(other => PeerProbe.AskAsync(_self, other.PeerAddress, InquiryIntervalMs, _network.Sockets)));
+        ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsSender: true }).Select(probe => probe.Node!.ClientAddress)];
+        if (!urls.IsEmpty && _directory.Identity is null)
+        {
+            Conclude(new DiscoveryStep(DiscoveryAction.Release, "", null));
+            Conclude(new DiscoveryStep(DiscoveryAction.Join, "", null, urls));
+        }
+
+        return Volatile.Read(ref _join) is not null;
+    }
+
+    /// <summary>From now on founders are answered with that list.</summary>
+    private BootstrapClient Form(Configuration founders, NodeIdentity? identity)
+    {
+        BootstrapClient formation = new(_self, founders, identity, WriteIdentity, AddressesOf, _network.Limits, _network.Sockets, _network.Log);
+        Volatile.Write(ref _formation, formation);
+        Reception.Open(formation);
+        return formation;
+    }
+
+    private IReadOnlyList<string> AddressesOf(Member founder) => [founder.PeerAddress, .. _discovery?.Book.Find(founder.Name) ?? []];
+
+    private void WriteIdentity(NodeIdentity identity)
+    {
+        _directory.WriteIdentity(identity);
+        _course.IdentityWritten(identity);
+    }
+
+    /// <summary>Carries out a step of the discovery. Nothing else changes <see cref="_formation"/> after the start.</summary>
+    private void Conclude(DiscoveryStep step)
+    {
+        lock (_gate)
+        {
+            if (_isStopped)
+            {
+                return;
+            }
+
+            try
+            {
+                CarryOut(step);
+            }
+            catch (Exception e)
+            {
+                _fail(e);
+            }
+        }
+    }
+
+    private void CarryOut(DiscoveryStep step)
+    {
+        if (step.Action == DiscoveryAction.Join)
+        {
+            ImmutableInterlocked.InterlockedExchange(ref _joinUrls, step.Clients);
+        }
+
+        switch (_course.Handle(step))
+        {
+            case BootstrapTransition.Start:
+                Configuration founders = _course.InitialMembers!;
+                DiscoveryLog.Founding(_log, _self.Name, string.Join(", ", founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
+                    _settings.Discover!.ToString());
+                Form(founders, _directory.Identity).Start(OnFormationOver, _fail);
+                break;
+            case BootstrapTransition.Abort:
+                EndFormation();
+                break;
+            case BootstrapTransition.Join:
+                Join();
+                break;
+            default:
+                break;
+        }
+    }
+
+    private void EndFormation()
+    {
+        BootstrapClient? formation = _formation;
+        Reception.CloseFormation();
+        formation?.Dispose();
+        Volatile.Write(ref _formation, null);
+        _course.BootstrapAborted();
+    }
+
+    /// <summary>Asks the cluster in the background, and runs the node once it has joined.</summary>
+    private void Join()
+    {
+        if (_directory.Identity is not null)
+        {
+            throw new DataDirectoryException(_directory.Path, -1,
+                $"it belongs to a founder of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster");
+        }
+
+        ulong instance = _directory.GetOrCreateInstance(DrawRandom);
+        JoinClient join = new(_settings, instance, () => _joinUrls, _network.Sockets.Credentials, _log);
+        _course.Joining(instance);
+        Volatile.Write(ref _join, join);
+        _ = Task.Run(async () =>
+        {
+            try
+            {
+                if (await join.RunAsync().ConfigureAwait(false) is { } taken)
+                {
+                    BootstrapLog.Joined(_log, taken.Cluster, taken.Name, taken.Node);
+                    _directory.WriteIdentity(taken);
+                    _run(taken);
+                }
+            }
+            catch (Exception e)
+            {
+                _fail(e);
+            }
+        });
+    }
+
+    private void OnFormationOver(BootstrapStep step)
+    {
+        if (step.Action == BootstrapAction.Stop)
+        {
+            _ = Task.Run(async () =>
+            {
+                if (!await JoinIfExpectedAsync())
+                {
+                    _fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
+                }
+            });
+            return;
+        }
+
+        // Not on this thread, which has to answer other founders.
+        Thread thread = new(() => RunAfterFormation(step.Identity!)) { IsBackground = true, Name = "node start" };
+        thread.Start();
+    }
+
+    private void RunAfterFormation(NodeIdentity identity)
+    {
+        try
+        {
+            _run(identity);
+        }
+        catch (Exception e)
+        {
+            _fail(e);
+        }
+    }
+}

@@ -1,0 +1,364 @@
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Transport;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Cluster.Bootstrap;
+
+/// <summary>Carries the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. A founder connects to every other one
+/// and exchanges statuses, regularly and after every change. A formed node opens no connections, but still answers. So a founder that was away learns that
+/// all have confirmed, and a founder that lost its disk learns that it must not come back.</summary>
+internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
+{
+    /// <summary>Time between two exchanges with a founder if nothing changes, in milliseconds.</summary>
+    private const int IntervalMs = 250;
+
+    /// <summary>The most founders, strangers included, that may be connected at a time. Further ones are closed.</summary>
+    private const int MaxServed = BootstrapCodec.MaxInitialMembers + 8;
+
+    /// <summary>The shortest time between two progress lines in the log, in milliseconds.</summary>
+    private const long ProgressMs = 1000;
+
+    private readonly object _gate = new();
+    private readonly BootstrapProtocol _protocol;
+    private readonly Action<NodeIdentity> _writeIdentity;
+    private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
+    private readonly PeerLimits _limits;
+    private readonly PeerSockets _sockets;
+    private readonly ILogger _log;
+    private readonly LogThrottle _strangers = new(intervalMs: 10_000);
+    private readonly HashSet<PeerSocket> _dialled = [];
+
+    // Under _gate.
+    private Action<BootstrapStep>? _whenOver;
+    private Action<StorageException>? _whenFailed;
+    private long _changes;
+    private int _served;
+    private bool _isOver;
+    private bool _isStopped;
+    private string _detail = "";
+    private string _loggedDetail = "";
+    private long _loggedMs = long.MinValue;
+
+    /// <summary>Makes the exchange. It answers at once, and connects to others after <see cref="Start"/>.</summary>
+    /// <param name="self">This node; it may have no id yet.</param>
+    /// <param name="founders">The founding list, or for a formed node the members of its cluster.</param>
+    /// <param name="identity">The identity on disk.</param>
+    /// <param name="writeIdentity">Makes an identity durable.</param>
+    /// <param name="addressesOf">Addresses to try for a founder, the most likely first; at least one. Called before every attempt.</param>
+    /// <param name="limits">Limits and times.</param>
+    /// <param name="sockets">Opens connections.</param>
+    /// <param name="log">Where to log.</param>
+    public BootstrapClient(PeerIdentity self, Configuration founders, NodeIdentity? identity, Action<NodeIdentity> writeIdentity, Func<Member,
+        IReadOnlyList<string>> addressesOf, PeerLimits limits, PeerSockets sockets, ILogger log)
+    {
+        Self = self;
+        _protocol = new BootstrapProtocol(self.Name, founders, identity, DrawRandom);
+        _writeIdentity = writeIdentity;
+        _addressesOf = addressesOf;
+        _limits = limits;
+        _sockets = sockets;
+        _log = log;
+        _isOver = identity is { State: BootstrapPhase.Formed };
+    }
+
+    /// <summary>This node, as others see it while it is forming.</summary>
+    public PeerIdentity Self { get; }
+
+    /// <summary>What this node is waiting for, in one sentence. Any thread may read it.</summary>
+    public string Detail
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _detail;
+            }
+        }
+    }
+
+    /// <summary>The other founders, if one of them belongs to a formed cluster; otherwise none.</summary>
+    public IReadOnlyList<Member> OthersIfFormed
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _protocol.HasMetFormed ? [.. _protocol.Others] : [];
+            }
+        }
+    }
+
+    /// <summary>The peer address of another founder, according to the founding list; null if it is not in there.</summary>
+    public string? AddressOf(string founder) => _protocol.Others.FirstOrDefault(other => other.Name == founder)?.PeerAddress;
+
+    /// <summary>Does what this node can do alone, and starts connecting to the other founders.</summary>
+    /// <param name="whenOver">Called once, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. It must not block.</param>
+    /// <param name="whenFailed">Called instead if an identity could not be made durable. It must not block.</param>
+    public void Start(Action<BootstrapStep> whenOver, Action<StorageException> whenFailed)
+    {
+        lock (_gate)
+        {
+            _whenOver = whenOver;
+            _whenFailed = whenFailed;
+            Drive();
+        }
+
+        foreach (Member other in _protocol.Others)
+        {
+            Thread thread = new(() => Dial(other), maxStackSize: 256 << 10) { IsBackground = true, Name = $"forming with {other.Name}" };
+            thread.Start();
+        }
+    }
+
+    /// <summary>Answers a founder for as long as it asks. Blocks, so it runs on the connection's own thread.</summary>
+    /// <exception cref="HandshakeException">The message is not a status, or not from the node that the handshake named.</exception>
+    /// <exception cref="SocketException">The connection broke.</exception>
+    public void Serve(PeerSocket socket, string sender)
+    {
+        lock (_gate)
+        {
+            if (_served == MaxServed)
+            {
+                throw new HandshakeException($"{MaxServed} founders are connected already");
+            }
+
+            _served++;
+        }
+
+        try
+        {
+            while (HandshakeFrames.Read(socket, BootstrapCodec.MaxLengthBytes, _limits.SilenceTimeoutMs) is { } bytes)
+            {
+                BootstrapStatus status = BootstrapCodec.DecodeFrom(sender, bytes);
+                NoteLostDisk(status);
+                socket.SendAll(HandshakeFrames.Encode(BootstrapCodec.Encode(Answer(status))), _limits.HandshakeTimeoutMs);
+            }
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _served--;
+            }
+        }
+    }
+
+    /// <summary>Ends every exchange.</summary>
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isStopped = true;
+            foreach (PeerSocket socket in _dialled)
+            {
+                socket.Dispose();
+            }
+
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    /// <summary>The first hexadecimal digit is never 0. etcdctl would leave that out, and show another cluster id than kvctl does.</summary>
+    private static ulong DrawRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
+
+    private BootstrapStatus Answer(BootstrapStatus status)
+    {
+        lock (_gate)
+        {
+            if (_isStopped)
+            {
+                throw new HandshakeException("this formation has ended");
+            }
+
+            Take(status);
+            return _protocol.ResponseTo(status);
+        }
+    }
+
+    /// <summary>Under <see cref="_gate"/>.</summary>
+    private void Take(BootstrapStatus status)
+    {
+        if (_protocol.Receive(status, Environment.TickCount64))
+        {
+            Drive();
+            _changes++;
+            Monitor.PulseAll(_gate);
+        }
+
+        NoteProgress();
+    }
+
+    /// <summary>Carries out the protocol's steps until it has to wait or is over. Under <see cref="_gate"/>: no message may leave while an identity is being
+    /// written to disk.</summary>
+    private void Drive()
+    {
+        if (_isOver || _isStopped)
+        {
+            return;
+        }
+
+        try
+        {
+            BootstrapStep step = _protocol.Advance(Write);
+            if (step.Action == BootstrapAction.Wait)
+            {
+                NoteProgress();
+                return;
+            }
+
+            _isOver = true;
+            _whenOver?.Invoke(step);
+        }
+        catch (StorageException e)
+        {
+            _isOver = true;
+            _whenFailed?.Invoke(e);
+        }
+    }
+
+    private void Write(NodeIdentity identity)
+    {
+        _writeIdentity(identity);
+        BootstrapLog.IdentityWritten(_log, identity.Cluster, identity.Name, identity.Node, identity.State);
+        _changes++;
+        Monitor.PulseAll(_gate);
+    }
+
+    private void NoteProgress()
+    {
+        if (_isOver)
+        {
+            _detail = "";
+            return;
+        }
+
+        long nowMs = Environment.TickCount64;
+        _detail = _protocol.Describe(nowMs);
+        bool mayLog = _loggedMs == long.MinValue || nowMs - _loggedMs >= ProgressMs;
+        if (mayLog && !string.Equals(_detail, _loggedDetail, StringComparison.Ordinal))
+        {
+            _loggedMs = nowMs;
+            _loggedDetail = _detail;
+            BootstrapLog.Waiting(_log, Self.Name, _detail);
+        }
+    }
+
+    private void Dial(Member other)
+    {
+        Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, Random.Shared.NextDouble);
+        for (int attempt = 0; ; attempt++)
+        {
+            string trouble = "";
+            try
+            {
+                IReadOnlyList<string> addresses = _addressesOf(other);
+                ExchangeUntilOver(other, addresses[attempt % addresses.Count], delay);
+                return;
+            }
+            catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+            {
+                trouble = e.Message;
+            }
+
+            lock (_gate)
+            {
+                if (_isOver || _isStopped)
+                {
+                    return;
+                }
+
+                _protocol.RecordError(other.Name, trouble);
+                NoteProgress();
+                Monitor.Wait(_gate, delay.Next());
+            }
+        }
+    }
+
+    private void ExchangeUntilOver(Member other, string address, Backoff delay)
+    {
+        using PeerSocket socket = _sockets.Connect(address, _limits.ConnectTimeoutMs);
+        Track(socket);
+        try
+        {
+            socket.CheckIsOf(other.Name, other.PeerAddress, address);
+            HandshakeRequest hello = HandshakeRules.CreateBootstrapRequest(Self, other.Name);
+            socket.SendAll(HandshakeFrames.Encode(hello), _limits.HandshakeTimeoutMs);
+            HandshakeRules.CheckResponse(HandshakeFrames.ReadWelcome(socket, _limits.HandshakeTimeoutMs), hello);
+            delay.Reset();
+            bool isLast;
+            do
+            {
+                isLast = ExchangeOnce(socket, other);
+            }
+            while (!isLast);
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _dialled.Remove(socket);
+            }
+        }
+    }
+
+    /// <summary>Sends this node's status, receives the other one's, and waits until it is time for the next exchange.</summary>
+    /// <returns>True if the other side now knows that this node is formed or stopping, so that no more exchanges are needed.</returns>
+    private bool ExchangeOnce(PeerSocket socket, Member other)
+    {
+        byte[] frame;
+        bool isLast;
+        long told;
+        lock (_gate)
+        {
+            isLast = _isOver || _isStopped;
+            told = _changes;
+            frame = HandshakeFrames.Encode(BootstrapCodec.Encode(_protocol.StatusFor(other.Name)));
+        }
+
+        socket.SendAll(frame, _limits.HandshakeTimeoutMs);
+        byte[] answer = HandshakeFrames.Read(socket, BootstrapCodec.MaxLengthBytes, _limits.HandshakeTimeoutMs)
+            ?? throw new HandshakeException("the connection was closed");
+        BootstrapStatus status = BootstrapCodec.DecodeFrom(other.Name, answer);
+        lock (_gate)
+        {
+            Take(status);
+            if (!isLast && !_isOver && !_isStopped && told == _changes)
+            {
+                Monitor.Wait(_gate, IntervalMs);
+            }
+        }
+
+        return isLast;
+    }
+
+    private void Track(PeerSocket socket)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isStopped, this);
+            _dialled.Add(socket);
+        }
+    }
+
+    private void NoteLostDisk(BootstrapStatus status)
+    {
+        bool isFormed;
+        lock (_gate)
+        {
+            isFormed = _isOver;
+        }
+
+        if (isFormed && !status.IsFormed && status.Cluster == ClusterId.None && _strangers.TryPass(Environment.TickCount64, out _))
+        {
+            BootstrapLog.EmptyFounder(_log, status.From);
+        }
+    }
+}

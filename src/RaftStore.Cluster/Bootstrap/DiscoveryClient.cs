@@ -1,0 +1,200 @@
+using System.Net;
+using System.Net.Sockets;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+
+namespace RaftStore.Cluster.Bootstrap;
+
+/// <summary>Repeatedly asks every node that a DNS name lists: first to find founders or a cluster to join, later to find members that have moved. Runs on its
+/// own thread.</summary>
+internal sealed class DiscoveryClient : IDisposable
+{
+    /// <summary>Time between two rounds, in milliseconds, shortened at random by up to a half so that nodes do not ask in step.</summary>
+    private const int PauseMs = 1000;
+
+    /// <summary>The same once this node has a cluster: a member that does not answer may be away for days.</summary>
+    private const int SettledPauseMs = 5000;
+
+    /// <summary>Time limit for an answer, in milliseconds. All nodes are asked at the same time.</summary>
+    private const int AnswerTimeoutMs = 2000;
+
+    private readonly object _gate = new();
+    private readonly DiscoverTarget _target;
+    private readonly IHostResolver _resolver;
+    private readonly PeerIdentity _self;
+    private readonly PeerDiscovery _search;
+    private readonly PeerNetwork _network;
+    private readonly Thread _thread;
+    private volatile string _detail = "looking for other nodes through DNS";
+
+    // Under _gate.
+    private Action<DiscoveryStep>? _conclude;
+    private bool _isWanted;
+    private long _lastRoundMs = long.MinValue;
+    private bool _isStopped;
+
+    /// <summary>Creates the exchange. It sends nothing yet.</summary>
+    /// <param name="target">The DNS name and port.</param>
+    /// <param name="resolver">Resolves the name.</param>
+    /// <param name="self">This node.</param>
+    /// <param name="search">Decides what to do while this node has no cluster.</param>
+    /// <param name="network">Limits, counters and log.</param>
+    public DiscoveryClient(DiscoverTarget target, IHostResolver resolver, PeerIdentity self, PeerDiscovery search, PeerNetwork network)
+    {
+        _target = target;
+        _resolver = resolver;
+        _self = self;
+        _search = search;
+        _network = network;
+        _thread = new Thread(Run) { IsBackground = true, Name = "discovery" };
+    }
+
+    /// <summary>This node's <see cref="UnservedAddresses"/>.</summary>
+    public required IReadOnlyList<string> Unserved { get; init; }
+
+    /// <summary>The addresses found so far.</summary>
+    public AddressBook Book { get; } = new();
+
+    /// <summary>The state of the search in one sentence. Any thread may read it.</summary>
+    public string Detail => _detail;
+
+    /// <summary>Starts asking.</summary>
+    /// <param name="conclude">Called with every step, on the exchange's thread, until <see cref="Settle"/>; null if this node already has a
+    /// cluster.</param>
+    public void Start(Action<DiscoveryStep>? conclude)
+    {
+        _conclude = conclude;
+        _thread.Start();
+    }
+
+    /// <summary>This node has a cluster. From now on it asks only after <see cref="Want"/>.</summary>
+    public void Settle()
+    {
+        lock (_gate)
+        {
+            _conclude = null;
+        }
+    }
+
+    /// <summary>Requests another round, because a member does not answer at its known address. Never blocks.</summary>
+    public void Want()
+    {
+        lock (_gate)
+        {
+            _isWanted = true;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    /// <summary>Ends after the current round.</summary>
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isStopped = true;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    private void Run()
+    {
+        while (WaitForRound())
+        {
+            (string[] shown, string trouble) = Resolve();
+            ProbeResult[] answers = UnservedAddresses.Excuse(Ask(_search.AddressesToProbe(shown)), Unserved);
+            Book.Note(answers);
+            Action<DiscoveryStep>? conclude;
+            lock (_gate)
+            {
+                conclude = _isStopped ? null : _conclude;
+            }
+
+            if (conclude is not null)
+            {
+                DiscoveryStep step = _search.CompleteRound(answers, shown, trouble, Environment.TickCount64);
+                Note(step.Detail);
+                conclude(step);
+            }
+        }
+    }
+
+    private bool WaitForRound()
+    {
+        lock (_gate)
+        {
+            int jitterMs = Random.Shared.Next(PauseMs / 2);
+            while (!_isStopped)
+            {
+                // During the search, one round follows another. Later, a round runs only on request.
+                bool isDue = _conclude is not null || _isWanted;
+                int pauseMs = _conclude is not null ? PauseMs - jitterMs : SettledPauseMs;
+                long leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - Environment.TickCount64;
+                if (leftMs <= 0 && isDue)
+                {
+                    _isWanted = false;
+                    _lastRoundMs = Environment.TickCount64;
+                    return true;
+                }
+
+                Monitor.Wait(_gate, leftMs > 0 ? (int)leftMs : SettledPauseMs);
+            }
+
+            return false;
+        }
+    }
+
+    private (string[] Shown, string Trouble) Resolve()
+    {
+        try
+        {
+            string[] shown = [.. _resolver.Resolve(_target.Name)
+                .Select(address => new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, _target.Port).ToString())
+                .Distinct(StringComparer.Ordinal)
+                .Order(StringComparer.Ordinal)
+                .Take(PeerDiscovery.MaxProbed)];
+            return (shown, shown.Length == 0 ? $"DNS has no address for {_target.Name}" : "");
+        }
+        catch (SocketException e)
+        {
+            return ([], $"cannot resolve {_target.Name}: {e.Message}");
+        }
+    }
+
+    private ProbeResult[] Ask(IReadOnlyList<string> addresses)
+    {
+        ProbeResult?[] answers = new ProbeResult?[addresses.Count];
+        Thread[] threads = [.. Enumerable.Range(0, addresses.Count)
+            .Select(place => new Thread(() => Volatile.Write(ref answers[place], Ask(addresses[place])), maxStackSize: 256 << 10) { IsBackground = true,
+            Name = $"asking {addresses[place]}" })];
+        foreach (Thread thread in threads)
+        {
+            thread.Start();
+        }
+
+        // Connecting and answering have a time limit each; only a resolver that hangs takes longer.
+        long deadlineMs = Environment.TickCount64 + (2 * AnswerTimeoutMs);
+        foreach (Thread thread in threads)
+        {
+            thread.Join((int)Math.Max(0, deadlineMs - Environment.TickCount64));
+        }
+
+        return [.. addresses.Select((address, place) => Volatile.Read(ref answers[place]) ?? new ProbeResult(address, null, "no answer in time"))];
+    }
+
+    private ProbeResult Ask(string address)
+    {
+        PeerProbe probe = PeerProbe.Ask(_self, address, AnswerTimeoutMs, _network.Sockets);
+        return new ProbeResult(address, probe.Node, probe.Trouble);
+    }
+
+    private void Note(string detail)
+    {
+        if (!string.Equals(detail, _detail, StringComparison.Ordinal))
+        {
+            _detail = detail;
+            DiscoveryLog.Searching(_network.Log, _self.Name, _target.ToString(), detail);
+        }
+    }
+}

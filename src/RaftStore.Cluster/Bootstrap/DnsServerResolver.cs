@@ -1,0 +1,46 @@
+using System.Net;
+using System.Net.Sockets;
+using DnsClient;
+
+namespace RaftStore.Cluster.Bootstrap;
+
+/// <summary>Asks one DNS server for the A and AAAA records of a name. Service registries such as Consul have their own server (port 8600), which the system's
+/// resolver does not ask.</summary>
+internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
+{
+    private readonly LookupClient _client = new(new LookupClientOptions(server)
+    {
+        // A founder that has just started must show up in the next round.
+        UseCache = false,
+
+        // A datagram may be lost, so each question is asked twice.
+        Timeout = TimeSpan.FromSeconds(1),
+        Retries = 1,
+
+        // The size that passes every network unfragmented (DNS flag day 2020).
+        ExtendedDnsBufferSize = 1232,
+    });
+
+    /// <inheritdoc/>
+    public IReadOnlyList<IPAddress> Resolve(string name)
+    {
+        IDnsQueryResponse a = Ask(name, QueryType.A);
+        IDnsQueryResponse aaaa = Ask(name, QueryType.AAAA);
+        IPAddress[] found = [.. a.Answers.Concat(aaaa.Answers).AddressRecords().Select(record => record.Address)];
+        return found.Length > 0
+            ? found : throw new SocketException((int)SocketError.HostNotFound, $"{server} has no address for {name} ({(a.HasError ? a : aaaa).ErrorMessage})");
+    }
+
+    private IDnsQueryResponse Ask(string name, QueryType type)
+    {
+        try
+        {
+            return _client.Query(name, type);
+        }
+        catch (Exception trouble) when (trouble is DnsResponseException or DnsResponseParseException or ArgumentException)
+        {
+            // The library reports some damaged answers as an ArgumentException.
+            throw new SocketException((int)SocketError.NoRecovery, $"the DNS server {server} does not answer: {trouble.Message.Split('\n')[0]}");
+        }
+    }
+}

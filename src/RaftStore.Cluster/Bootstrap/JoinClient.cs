@@ -1,0 +1,183 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Http.Headers;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Cluster.Bootstrap;
+
+/// <summary>Asks a running cluster to add this node (<c>--join</c> or DNS), repeatedly until a member agrees or refuses for good.</summary>
+internal sealed class JoinClient : IDisposable
+{
+    /// <summary>Time between two attempts, in milliseconds.</summary>
+    private const int PauseMs = 500;
+
+    /// <summary>The longest answer accepted: enough for a configuration with a thousand members.</summary>
+    private const int MaxAnswerBytes = 4 << 20;
+
+    private const string NoAnswer = "it closed the connection without an HTTP answer; use the member's client URL, not its peer address";
+
+    private readonly ServerSettings _settings;
+    private readonly ulong _instance;
+    private readonly Func<IReadOnlyList<string>> _urls;
+    private readonly ILogger _log;
+    private readonly HttpClient _client;
+    private readonly CancellationTokenSource _stop = new();
+    private volatile string _detail = "asking the cluster to add this node";
+
+    /// <summary>Creates the exchange. It sends nothing yet.</summary>
+    /// <param name="settings">The server's settings.</param>
+    /// <param name="instance">The number of this node's data directory, already durable.</param>
+    /// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
+    /// <param name="credentials">For members that use TLS: this node's certificate, and whom it trusts.</param>
+    /// <param name="log">Where to log.</param>
+    public JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, TlsCredentials? credentials, ILogger log)
+    {
+        _settings = settings;
+        _instance = instance;
+        _urls = urls;
+        _log = log;
+        SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseProxy = false };
+        if (credentials is not null)
+        {
+            handler.SslOptions.ClientCertificateContext = credentials.Certificate;
+            handler.SslOptions.Trust(credentials.Authorities!);
+        }
+
+        _client = new HttpClient(handler)
+        {
+            Timeout = TimeSpan.FromMilliseconds(2 * settings.RequestTimeoutMs),
+            MaxResponseContentBufferSize = MaxAnswerBytes,
+        };
+        if (settings.JoinToken is { } token)
+        {
+            _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", token);
+        }
+    }
+
+    /// <summary>What this node is waiting for, in one sentence. Any thread may read it.</summary>
+    public string Detail => _detail;
+
+    /// <summary>Asks until there is a final answer.</summary>
+    /// <returns>This node's identity in the cluster; null if <see cref="Dispose"/> was called first.</returns>
+    /// <exception cref="DataDirectoryException">The cluster refuses this node for good.</exception>
+    public async Task<NodeIdentity?> RunAsync()
+    {
+        try
+        {
+            while (true)
+            {
+                foreach (string url in _urls())
+                {
+                    if (await AskAsync(url) is { } identity)
+                    {
+                        return identity;
+                    }
+                }
+
+                await Task.Delay(PauseMs, _stop.Token);
+            }
+        }
+        catch (OperationCanceledException) when (_stop.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _stop.Cancel();
+
+    private async Task<NodeIdentity?> AskAsync(string url)
+    {
+        try
+        {
+            using HttpRequestMessage request = new(HttpMethod.Post, url.TrimEnd('/') + "/v1/cluster/members") { Content = Body() };
+            using HttpResponseMessage response = await _client.SendAsync(request, _stop.Token);
+            string text = await response.Content.ReadAsStringAsync(_stop.Token);
+            if (response.IsSuccessStatusCode)
+            {
+                return Read(text);
+            }
+
+            // Another waiting node would say what it waits for, perhaps for this one.
+            string? type = MemberOf(text, "type");
+            string reason = type == "urn:raftstore:error:not-ready" ? "it is not in a cluster yet, or has no leader"
+                : MemberOf(text, "detail") ?? $"it answered {(int)response.StatusCode}";
+
+            // A retry may succeed: perhaps the cluster cannot resolve this node's address yet.
+            bool mayPass = type == "urn:raftstore:error:member-unreachable";
+            if (!mayPass && response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
+            {
+                throw new DataDirectoryException(_settings.DataPath, -1, $"the cluster refuses to add {_settings.Name}: {reason.TrimEnd('.')} (says {url})");
+            }
+
+            Note($"{url}: {reason}");
+        }
+        catch (Exception exception) when (exception is HttpRequestException or JsonException or FormatException
+            || (exception is OperationCanceledException && !_stop.IsCancellationRequested))
+        {
+            Note($"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoAnswer : exception.GetBaseException().Message)}");
+        }
+
+        return null;
+    }
+
+    private void Note(string trouble)
+    {
+        string detail = $"waiting to join the cluster ({trouble})";
+        if (!string.Equals(detail, _detail, StringComparison.Ordinal))
+        {
+            _detail = detail;
+            BootstrapLog.Joining(_log, detail);
+        }
+    }
+
+    private ByteArrayContent Body()
+    {
+        JsonObject member = new()
+        {
+            ["name"] = _settings.Name,
+            ["peer"] = _settings.PeerAdvertise,
+            ["client"] = _settings.Advertise,
+            ["instance"] = _instance.ToString("x16", CultureInfo.InvariantCulture),
+        };
+        ByteArrayContent content = new(Encoding.UTF8.GetBytes(member.ToJsonString()));
+        content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
+        return content;
+    }
+
+    private NodeIdentity Read(string text)
+    {
+        using JsonDocument document = JsonDocument.Parse(text);
+        JsonElement root = document.RootElement;
+        Configuration configuration = ConfigurationCodec.TryDecode(root.GetProperty("configuration").GetBytesFromBase64())
+            ?? throw new FormatException("its configuration comes from a newer version");
+        NodeId id = new(uint.Parse(root.GetProperty("id").GetString() ?? "", NumberStyles.None, CultureInfo.InvariantCulture));
+        ClusterId cluster = new(ulong.Parse(root.GetProperty("clusterId").GetString() ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
+        return configuration.Find(id) is { } self && self.Instance == _instance && !configuration.IsJoint
+            ? new NodeIdentity(cluster, id, _settings.Name, BootstrapPhase.Formed, configuration) { Instance = _instance }
+            : throw new FormatException("its members do not include this node as requested, or are being changed");
+    }
+
+    /// <summary>A property of an error answer; null if it is not one.</summary>
+    private static string? MemberOf(string text, string name)
+    {
+        try
+        {
+            using JsonDocument document = JsonDocument.Parse(text);
+            return document.RootElement.ValueKind == JsonValueKind.Object && document.RootElement.TryGetProperty(name, out JsonElement value)
+                ? value.GetString() : null;
+        }
+        catch (Exception exception) when (exception is JsonException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+}

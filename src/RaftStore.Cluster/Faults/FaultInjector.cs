@@ -1,0 +1,148 @@
+using RaftStore.Cluster.Transport;
+using RaftStore.Node;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Server.Api.Http;
+
+namespace RaftStore.Cluster.Faults;
+
+/// <summary>Injects faults into one node: it loses or delays frames to and from other members, slows down log writes, or changes the speed of the
+/// clock. It wraps the node's interfaces; the node does not know about it.</summary>
+/// <remarks>It touches only frames between members, not connections: the other side notices nothing but silence, as with a cut network.</remarks>
+internal sealed class FaultInjector : IDisposable
+{
+    private readonly Lock _gate = new();
+    private readonly DelayLine _delays = new();
+    private readonly NodeClock _clock;
+    private readonly PeerMeter _meter;
+    private readonly ILogger _log;
+    private FaultPlan _plan = FaultPlan.None;
+    private NodeRuntime? _runtime; // under _gate
+    private PeerTransport? _transport;
+    private long _framesDropped;
+    private long _framesDelayed;
+
+    /// <summary>Starts without faults.</summary>
+    /// <param name="clock">The node's clock.</param>
+    /// <param name="meter">Counts delayed frames that are refused.</param>
+    /// <param name="log">Logs the faults.</param>
+    public FaultInjector(NodeClock clock, PeerMeter meter, ILogger log)
+    {
+        _clock = clock;
+        _meter = meter;
+        _log = log;
+    }
+
+    /// <summary>The current faults.</summary>
+    public FaultPlan Plan => Volatile.Read(ref _plan);
+
+    /// <summary>Frames dropped on purpose since the start.</summary>
+    public long FramesDropped => Interlocked.Read(ref _framesDropped);
+
+    /// <summary>Frames delayed on purpose since the start.</summary>
+    public long FramesDelayed => Interlocked.Read(ref _framesDelayed);
+
+    /// <summary>Changes the faults for all further frames. Frames already delayed still arrive when they are due.</summary>
+    /// <param name="change">Makes the new plan from the current one.</param>
+    /// <returns>The new plan.</returns>
+    public FaultPlan Change(Func<FaultPlan, FaultPlan> change)
+    {
+        lock (_gate)
+        {
+            FaultPlan plan = change(_plan);
+            Volatile.Write(ref _plan, plan);
+            Apply(plan);
+            FaultLog.Changed(_log, FaultsJson.Describe(plan));
+            return plan;
+        }
+    }
+
+    /// <summary>Wraps the transport that the node sends with.</summary>
+    public IPeerTransport Over(PeerTransport transport)
+    {
+        Volatile.Write(ref _transport, transport);
+        return new FaultyTransport(this, transport);
+    }
+
+    /// <summary>Wraps the function that receives frames from the transport.</summary>
+    public Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Before(Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> receive)
+        => (from, channel, frame) =>
+    {
+        if (!TryFind(Plan.From, from, out PeerFault fault))
+        {
+            return receive(from, channel, frame);
+        }
+
+        Meet(fault, frame.Length, () =>
+        {
+            if (receive(from, channel, frame) is not null)
+            {
+                _meter.CountFrameRefused();
+            }
+        });
+        return null;
+    };
+
+    /// <summary>Lets the plan slow down that runtime's log writes.</summary>
+    public void Drive(NodeRuntime runtime)
+    {
+        lock (_gate)
+        {
+            _runtime = runtime;
+            Apply(_plan);
+        }
+    }
+
+    /// <summary>Stops all delays. Delayed frames never arrive.</summary>
+    public void Dispose() => _delays.Dispose();
+
+    private void Apply(FaultPlan plan)
+    {
+        if (_clock.Factor != plan.TickFactor)
+        {
+            _clock.Factor = plan.TickFactor;
+        }
+
+        if (_runtime is not null)
+        {
+            _runtime.LogStallMs = plan.LogStallMs;
+        }
+    }
+
+    private bool TryFind(System.Collections.Immutable.ImmutableSortedDictionary<string, PeerFault> faults, NodeId peer, out PeerFault fault)
+    {
+        fault = default;
+        return !faults.IsEmpty && Volatile.Read(ref _transport)?.NameOf(peer) is { } name && faults.TryGetValue(name, out fault);
+    }
+
+    /// <returns>False if the frame is lost.</returns>
+    private bool Meet(PeerFault fault, int bytes, Action happen)
+    {
+        if (!fault.Drops && _delays.TryAdd(fault.DelayMs, bytes, happen))
+        {
+            Interlocked.Increment(ref _framesDelayed);
+            return true;
+        }
+
+        Interlocked.Increment(ref _framesDropped);
+        return false;
+    }
+
+    private sealed class FaultyTransport(FaultInjector injector, PeerTransport transport) : IPeerTransport
+    {
+        public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
+        {
+            if (!injector.TryFind(injector.Plan.To, to, out PeerFault fault))
+            {
+                return transport.Send(to, channel, frame);
+            }
+
+            // A network does not report lost frames.
+            injector.Meet(fault, frame.LengthBytes, () => transport.Send(to, channel, frame));
+            return true;
+        }
+
+        public void Follow(Configuration configuration) => transport.Follow(configuration);
+    }
+}

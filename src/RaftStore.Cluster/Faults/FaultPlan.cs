@@ -1,0 +1,72 @@
+using System.Collections.Immutable;
+using RaftStore.Node;
+
+namespace RaftStore.Cluster.Faults;
+
+/// <summary>What happens to frames between this node and another one, in one direction.</summary>
+/// <param name="Drops">True to lose them.</param>
+/// <param name="DelayMs">Delay of the other frames, in milliseconds. Their order stays the same.</param>
+internal readonly record struct PeerFault(bool Drops, int DelayMs)
+{
+    /// <summary>True if nothing happens to them.</summary>
+    public bool IsNone => !Drops && DelayMs == 0;
+}
+
+/// <summary>All faults on one node. Immutable.</summary>
+internal sealed record FaultPlan
+{
+    /// <summary>The longest delay of a frame, in milliseconds.</summary>
+    public const int MaxDelayMs = 60_000;
+
+    /// <summary>The longest delay of a log write, in milliseconds.</summary>
+    public const int MaxLogStallMs = 600_000;
+
+    private static readonly ImmutableSortedDictionary<string, PeerFault> NoFaults = ImmutableSortedDictionary.Create<string, PeerFault>(StringComparer.Ordinal);
+
+    /// <summary>No faults.</summary>
+    public static readonly FaultPlan None = new();
+
+    /// <summary>Faults for frames that this node sends, by the receiver's name.</summary>
+    public ImmutableSortedDictionary<string, PeerFault> To { get; private init; } = NoFaults;
+
+    /// <summary>Faults for frames that this node receives, by the sender's name.</summary>
+    public ImmutableSortedDictionary<string, PeerFault> From { get; private init; } = NoFaults;
+
+    /// <summary>Delay of each log write, in milliseconds.</summary>
+    public int LogStallMs { get; private init; }
+
+    /// <summary>The speed of this node's clock, relative to the machine's.</summary>
+    public double TickFactor { get; private init; } = 1;
+
+    /// <summary>True if there are no faults.</summary>
+    public bool IsNone => To.IsEmpty && From.IsEmpty && LogStallMs == 0 && TickFactor == 1;
+
+    /// <summary>The plan after a change. What the change does not mention stays.</summary>
+    public FaultPlan With(FaultChange change) => new()
+    {
+        To = With(To, change.To, change.Fault),
+        From = With(From, change.From, change.Fault),
+        LogStallMs = change.LogStallMs ?? LogStallMs,
+        TickFactor = change.TickFactor ?? TickFactor,
+    };
+
+    private static ImmutableSortedDictionary<string,
+        PeerFault> With(ImmutableSortedDictionary<string, PeerFault> faults, IReadOnlyList<string> peers, PeerFault fault)
+    {
+        foreach (string peer in peers)
+        {
+            faults = fault.IsNone ? faults.Remove(peer) : faults.SetItem(peer, fault);
+        }
+
+        return faults;
+    }
+}
+
+/// <summary>One request to change the faults.</summary>
+/// <param name="To">Receivers, by name.</param>
+/// <param name="From">Senders, by name.</param>
+/// <param name="Fault">What happens to frames between them and this node; an empty fault clears the previous one.</param>
+/// <param name="LogStallMs">Delay of log writes, in milliseconds; null leaves it as it is.</param>
+/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null leaves it as it
+/// is.</param>
+internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor);

@@ -1,0 +1,119 @@
+using RaftStore.Cluster.Bootstrap;
+using RaftStore.Cluster.Settings;
+using RaftStore.Node;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>After each start, tells the cluster this node's addresses if they changed, so that a node can come back on another machine or port
+/// without an operator. It does so once: addresses that an operator sets later stay.</summary>
+internal sealed class AddressPublisher : IDisposable
+{
+    /// <summary>Time between two checks, in milliseconds.</summary>
+    private const int LookMs = 250;
+
+    /// <summary>Time to wait after a failed attempt, in milliseconds.</summary>
+    private const int RetryMs = 2000;
+
+    /// <summary>Time limit of one attempt, in milliseconds.</summary>
+    private const int AttemptMs = 5000;
+
+    private readonly Replica _replica;
+    private readonly NodeClock _clock;
+    private readonly PeerIdentity _self;
+    private readonly ILogger _log;
+    private readonly CancellationTokenSource _stop = new();
+
+    /// <summary>Does nothing until <see cref="Start"/>.</summary>
+    public AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, ILogger log)
+    {
+        _replica = replica;
+        _clock = clock;
+        _self = self;
+        _log = log;
+    }
+
+    /// <summary>Checks on the thread pool until the cluster has the right addresses.</summary>
+    public void Start() => _ = Task.Run(RunAsync);
+
+    /// <inheritdoc/>
+    public void Dispose() => _stop.Cancel();
+
+    /// <summary>The change that gives the cluster this node's addresses.</summary>
+    /// <param name="self">This node.</param>
+    /// <param name="members">The configuration.</param>
+    /// <returns>Null if the addresses are right.</returns>
+    public static UpdateMember? FindChange(PeerIdentity self, Configuration members)
+    {
+        if (members.Find(self.Id) is not { } entry)
+        {
+            return null;
+        }
+
+        bool isPeerNew = !string.Equals(entry.PeerAddress, self.PeerAddress, StringComparison.OrdinalIgnoreCase)
+            && HostPort.TryParse(self.PeerAddress, out HostPort peer) && peer.Port != 0;
+
+        bool isClientNew = !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
+            && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client) && client.Endpoint.Port != 0;
+
+        // A founder's entry has no client address. The others learn it from handshakes, so a missing one needs no log entry.
+        bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
+        return isWorthIt ? new UpdateMember(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
+    }
+
+    private async Task RunAsync()
+    {
+        bool isMoving = false;
+        AdminResult? told = null;
+        try
+        {
+            while (!_stop.IsCancellationRequested)
+            {
+                await Task.Delay(LookMs, _stop.Token);
+                NodeStatus status = _replica.Status;
+                bool canLook = !status.Leader.IsNone && !status.IsRemoved && status.AppliedConfiguration.IsMember(_self.Id);
+                if (!canLook)
+                {
+                    continue;
+                }
+
+                if (FindChange(_self, status.AppliedConfiguration) is not { } change)
+                {
+                    if (isMoving)
+                    {
+                        DiscoveryLog.Moved(_log, _self.Id, status.Term, status.AppliedIndex);
+                    }
+
+                    return;
+                }
+
+                if (!isMoving)
+                {
+                    Member entry = status.AppliedConfiguration.Find(_self.Id)!;
+                    string oldClient = entry.ClientAddress.Length > 0 ? entry.ClientAddress : "none";
+                    DiscoveryLog.Moving(_log, _self.Id, entry.PeerAddress, oldClient, _self.PeerAddress, _self.ClientAddress);
+                    isMoving = true;
+                }
+
+                AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
+
+                // The change was made, or may have been: the next check of the configuration will show it.
+                bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
+                    or AdminResult.NoLeader;
+                if (!mayBeDone && told != outcome.Result)
+                {
+                    DiscoveryLog.NotMoved(_log, _self.Id, outcome.Result);
+                    told = outcome.Result;
+                }
+
+                await Task.Delay(mayBeDone ? LookMs : RetryMs, _stop.Token);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The node is stopping.
+        }
+    }
+}

@@ -1,0 +1,57 @@
+using RaftStore.Raft;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>Decides which changes of leader are worth a log line. After a node has voted, it knows no leader until the winner contacts it. That is an
+/// ordinary election, not an outage.</summary>
+/// <remarks>Not thread-safe.</remarks>
+internal sealed class LeaderChangeFilter(NodeId leader, long term)
+{
+    /// <summary>An election takes a few messages and disk writes. If there is no leader for longer, requests wait noticeably.</summary>
+    public const int ElectionMs = 500;
+
+    private NodeId _leader = leader;
+    private long _term = term;
+    private long _missingSinceMs = -1;
+
+    /// <summary>Compares the leader with the last one that was reported.</summary>
+    /// <param name="leader">The leader; none if this node knows none.</param>
+    /// <param name="term">This node's term.</param>
+    /// <param name="nowMs">A clock that never goes back.</param>
+    public LeaderChange Look(NodeId leader, long term, long nowMs)
+    {
+        if (!leader.IsNone)
+        {
+            _missingSinceMs = -1;
+            bool isNews = leader != _leader || term != _term;
+            (_leader, _term) = (leader, term);
+            return isNews ? LeaderChange.Found : LeaderChange.None;
+        }
+
+        if (_missingSinceMs < 0)
+        {
+            _missingSinceMs = nowMs;
+        }
+
+        if (_leader.IsNone || nowMs - _missingSinceMs < ElectionMs)
+        {
+            return LeaderChange.None;
+        }
+
+        _leader = NodeId.None;
+        return LeaderChange.Lost;
+    }
+}
+
+/// <summary>What to report about the leader.</summary>
+internal enum LeaderChange
+{
+    /// <summary>Nothing new.</summary>
+    None,
+
+    /// <summary>There is a new leader, or the same one leads in a new term.</summary>
+    Found,
+
+    /// <summary>There has been no leader for longer than an election takes.</summary>
+    Lost,
+}

@@ -1,0 +1,71 @@
+using System.Globalization;
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>Why a node ended, for the person or program that started it: an exit code and one last line that says what to do.</summary>
+public readonly record struct NodeFailure(int ExitCode, string Line)
+{
+    /// <summary>A setting cannot be used, or a port is taken.</summary>
+    public const int Settings = 2;
+
+    /// <summary>The data directory cannot be used.</summary>
+    public const int DataDirectory = 3;
+
+    /// <summary>A write or a sync to disk failed.</summary>
+    public const int LogWrite = 4;
+
+    /// <summary>A safety rule is broken, an entry could not be applied, or memory ran out.</summary>
+    public const int Invariant = 5;
+
+    /// <summary>Maps an exception to its failure.</summary>
+    public static NodeFailure From(Exception exception) => exception switch
+    {
+        StorageIoException { IsDiskFull: true } io => new NodeFailure(
+            LogWrite,
+            $"{io.Message}. No acknowledged write is lost. Free space on that disk, then start the node again."),
+        StorageIoException io => new NodeFailure(
+            LogWrite,
+            $"{io.Message}. No acknowledged write is lost. Check the disk (dmesg, smartctl), then start the node again: it recovers, or says what is "
+                + $"damaged."),
+        DataDirectoryException directory => new NodeFailure(DataDirectory, directory.Message),
+        RaftInvariantException broken => new NodeFailure(
+            Invariant,
+            $"A safety rule is broken: {broken.Message}. The node stopped before it could do harm. Copy its data directory before you start it again, and "
+                + $"please report this with the log."),
+        ApplyException { InnerException: OutOfMemoryException cause } failed => new NodeFailure(Invariant, $"{failed.Message}: {From(cause).Line}"),
+        ApplyException failed => new NodeFailure(Invariant, Describe(failed)),
+        KvInvariantException broken => new NodeFailure(
+            Invariant,
+            $"The state in memory is corrupt: {broken.Message}. The node stopped before it could spread. Start it again: it rebuilds its state from its "
+                + $"snapshot and log. If this happens again, check the machine's memory, and please report it with the log."),
+        OutOfMemoryException => new NodeFailure(
+            Invariant,
+            "Out of memory. No acknowledged write is lost. The whole store is held in memory: give the process more and start it again. On the other "
+                + "nodes, delete keys and compact, or lower the quota (kvctl settings), before they run out too."),
+        IOException or ArgumentException or FormatException => new NodeFailure(Settings, exception.Message),
+        _ => new NodeFailure(
+            Invariant,
+            $"Unexpected failure ({exception.GetType().Name}): {exception.Message}. The node stopped because its state can no longer be trusted. "
+                + $"Please report this with the log."),
+    };
+
+    private static string Describe(ApplyException failed)
+    {
+        Exception cause = failed.InnerException!;
+        string advice = cause switch
+        {
+            UnknownCommandException => $"{cause.Message}. If a newer version wrote it, start that version.",
+            KvInvariantException => From(cause).Line,
+            _ => $"{cause.GetType().Name}: {cause.Message.TrimEnd('.')}. This is a bug; please report it with the log.",
+        };
+        return string.Create(CultureInfo.InvariantCulture,
+            $"{failed.Message}: {advice} If the other members work, replace this one. If all stop at this entry, give it up: stop them, run "
+            + $"'raftstore recover --data DIR --before-entry {failed.Entry.Index} --dry-run', and see 'An entry cannot be applied' in docs/operations.md.");
+    }
+}

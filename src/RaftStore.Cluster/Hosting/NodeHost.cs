@@ -1,0 +1,390 @@
+using System.Diagnostics;
+using RaftStore.Cluster.Bootstrap;
+using RaftStore.Cluster.Faults;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Cluster.Transport;
+using RaftStore.Node;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Threads;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>What a node is doing.</summary>
+public enum NodePhase
+{
+    /// <summary>Starting, or waiting for the other founders.</summary>
+    Forming,
+
+    /// <summary>The cluster is formed and the node takes part in it.</summary>
+    Running,
+
+    /// <summary>It is shutting down.</summary>
+    Stopping,
+}
+
+/// <summary>Starts and stops one node: data directory, cluster formation, peers, log, state machine, pump. Any thread may use it.</summary>
+public sealed class NodeHost : IAsyncDisposable
+{
+    /// <summary>How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.</summary>
+    private static readonly TimeSpan DisposeLimit = TimeSpan.FromSeconds(1);
+
+    private readonly ServerSettings _settings;
+    private readonly Action<int, string> _onFatal;
+    private readonly Action _onRemoved;
+    private readonly ILogger _log;
+    private readonly TlsFiles? _peerCertificates;
+    private readonly PeerNetwork _network;
+    private readonly IFileSystem _files = new PosixFileSystem();
+    private readonly PeerIdentity _self;
+    private readonly StartProgress _progress;
+    private readonly TaskCompletionSource<Replica> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Lock _gate = new();
+
+    /// <summary>Held while the node starts and while it stops, so that the two never overlap.</summary>
+    private readonly Lock _assembly = new();
+
+    private DataDirectory? _directory;
+    private PeerListener? _listener;
+    private Admission? _admission;
+    private RunningNode? _running;
+    private MembersView? _members;
+    private Task? _stopping; // written under _gate
+    private Task? _handingOver; // under _gate
+    private int _hasFailed;
+    private int _isRemoved;
+
+    /// <summary>Prepares a node; touches neither disk nor network.</summary>
+    /// <param name="settings">The server's settings.</param>
+    /// <param name="loggers">Makes the loggers.</param>
+    /// <param name="onFatal">Called at most once, from any thread, when the node has failed: the exit code and the last line to print. The
+    /// process must end; nothing is retried.</param>
+    /// <param name="onRemoved">Called at most once, from any thread, when the cluster has removed this node: the process must stop cleanly.</param>
+    public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<int, string> onFatal, Action onRemoved)
+    {
+        _settings = settings;
+        Budget = new MemoryBudget(settings.MaxMemoryBytes);
+        _onFatal = onFatal;
+        _onRemoved = onRemoved;
+        _log = loggers.CreateLogger<NodeHost>();
+        _progress = new StartProgress(_log);
+        _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
+
+        ILogger security = loggers.CreateLogger("RaftStore.Security");
+        ClientCertificates = settings.Tls is { } forClients
+            ? new TlsFiles(forClients, "clients", (next, current) => CertificateChecks.ForClients(next, current, settings), security) : null;
+        _peerCertificates = settings.PeerTls is { } forPeers
+            ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), security) : null;
+
+        // Leave time for several keep-alives, however short the election timeout is.
+        PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
+        _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
+            new PeerSockets(new PeerMeter(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Server.Peers"));
+        if (settings.InjectsFaults)
+        {
+            ILogger faultLog = loggers.CreateLogger("RaftStore.Server.Faults");
+            Faults = new FaultInjector(Clock, _network.Sockets.Meter, faultLog);
+            FaultLog.Enabled(faultLog);
+        }
+    }
+
+    /// <summary>What the node is doing.</summary>
+    public NodePhase Phase => Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping : Running is not null ? NodePhase.Running : NodePhase.Forming;
+
+    /// <summary>While forming: what the node is waiting for, in one sentence for status and health.</summary>
+    public string PhaseDetail => Phase switch
+    {
+        NodePhase.Running => "",
+        NodePhase.Stopping => "the node is shutting down",
+        _ => WaitsFor ?? _progress.Detail,
+    };
+
+    /// <summary>What a node without a cluster is waiting for; null if it is only loading its own data.</summary>
+    public string? WaitsFor => Volatile.Read(ref _admission)?.Detail is { Length: > 0 } detail ? detail : null;
+
+    /// <summary>The node's clock. Deadlines passed to the node are times on it.</summary>
+    public NodeClock Clock { get; } = new();
+
+    /// <summary>Who sends requests.</summary>
+    public RecentClients Clients { get; } = new();
+
+    /// <summary>The certificates for clients; null without TLS.</summary>
+    internal TlsFiles? ClientCertificates { get; }
+
+    /// <summary>All certificates of this node.</summary>
+    internal IEnumerable<TlsFiles> Certificates => new[] { ClientCertificates, _peerCertificates }.OfType<TlsFiles>();
+
+    /// <summary>The fault injector, or null if it is off.</summary>
+    internal FaultInjector? Faults { get; }
+
+    /// <summary>The node, or null while forming.</summary>
+    public Replica? Replica => Running?.Replica;
+
+    /// <summary>Completes with the node once it is there.</summary>
+    public Task<Replica> WaitUntilStartedAsync(CancellationToken cancel) => _started.Task.WaitAsync(cancel);
+
+    /// <summary>How the node's memory is divided.</summary>
+    internal MemoryBudget Budget { get; }
+
+    /// <summary>This node's id; none while forming.</summary>
+    public NodeId Id => Running?.Identity.Node ?? NodeId.None;
+
+    /// <summary>The cluster's id; none while forming.</summary>
+    public ClusterId Cluster => Running?.Identity.Cluster ?? ClusterId.None;
+
+    /// <summary>The members with their client addresses, as learned from handshakes; an unknown address is empty.</summary>
+    public Configuration? Members
+    {
+        get
+        {
+            if (Running is not { } running)
+            {
+                return null;
+            }
+
+            MembersView? view = Volatile.Read(ref _members);
+            if (view is null || !view.IsOf(running))
+            {
+                view = new MembersView(running);
+                Volatile.Write(ref _members, view);
+            }
+
+            return view.Members;
+        }
+    }
+
+    /// <summary>Counters of the peer connections, for metrics.</summary>
+    public PeerCounters PeerCounters => _network.Sockets.Meter.Snapshot;
+
+    private RunningNode? Running => Volatile.Read(ref _running);
+
+    /// <summary>Opens and locks the data directory and starts listening for peers. Forming or joining a cluster continues in the background.</summary>
+    /// <exception cref="DataDirectoryException">The directory cannot be used (exit code 3).</exception>
+    /// <exception cref="StorageIoException">The disk refused an operation (exit code 4).</exception>
+    /// <exception cref="IOException">The peer address cannot be bound (exit code 2).</exception>
+    public Task StartAsync(CancellationToken cancellation) => Task.Run(Start, cancellation);
+
+    /// <summary>Ends the startup if the node is still reading its disk. It then leaves nothing running.</summary>
+    public void AbandonStart() => _progress.Abandon();
+
+    /// <summary>Asks who answers at a peer address.</summary>
+    /// <param name="peer">host:port.</param>
+    /// <param name="timeoutMs">Time limit in milliseconds.</param>
+    internal Task<PeerProbe> ProbeAsync(string peer, int timeoutMs) => PeerProbe.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
+
+    /// <summary>If this node leads, hands leadership to another voter. This takes at most the lower election timeout. If it fails, the others
+    /// simply hold an election. A second call waits for the first.</summary>
+    public Task TransferLeadershipAsync()
+    {
+        lock (_gate)
+        {
+            return _handingOver ??= Task.Run(HandOverOnceAsync);
+        }
+    }
+
+    private async Task HandOverOnceAsync()
+    {
+        if (Running is not { Replica: { } replica } || replica.Status is not { Role: RaftRole.Leader } status || status.Configuration.IsSoleVoter(status.Id))
+        {
+            return;
+        }
+
+        AdminOutcome outcome = await replica.TransferLeadershipAsync(NodeId.None, Clock.NowMs + _settings.MinElectionTimeoutMs).ConfigureAwait(false);
+        StartupLog.HandedOver(_log, outcome.Result, outcome.Member);
+    }
+
+    /// <summary>Finishes pending work for at most <paramref name="limit"/>, syncs, closes. A second call waits for the first.</summary>
+    public Task StopAsync(TimeSpan limit)
+    {
+        lock (_gate)
+        {
+            return _stopping ??= Task.Run(() => Stop(limit));
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync() => await StopAsync(DisposeLimit).ConfigureAwait(false);
+
+    private void Start()
+    {
+        Configuration founders = InitialCluster.Create(_settings.InitialMembers.Select(founder => (founder.Name, founder.PeerAddress)));
+        StartupLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen,
+            _settings.Discover is { } target ? $"other nodes at {target}"
+                : !_settings.Join.IsEmpty ? $"joining at {string.Join(',', _settings.Join)}"
+                : $"founders {string.Join(',', founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}");
+        try
+        {
+            _directory = DataDirectory.Open(_files, _settings.DataPath);
+            NodeIdentity? identity = CheckedIdentity(_directory, founders);
+            bool isFormed = identity is { State: BootstrapPhase.Formed };
+            Admission admission = new(_settings, _directory, identity, founders, _network, _log, Run, Fail);
+            Volatile.Write(ref _admission, admission);
+            _listener = new PeerListener(_settings.PeerListen, admission.Reception, _network.Limits, _network.Sockets, _network.Log, Fail);
+            if (isFormed)
+            {
+                Run(identity!);
+                if (_progress.IsAbandoned)
+                {
+                    return;
+                }
+            }
+
+            // Listen before asking to join: the cluster checks first whether this node answers.
+            _listener.Start();
+            admission.Begin();
+        }
+        catch
+        {
+            Close();
+            throw;
+        }
+    }
+
+    /// <summary>The identity stored in the directory, after checking it against the settings.</summary>
+    private NodeIdentity? CheckedIdentity(DataDirectory directory, Configuration founders)
+    {
+        NodeIdentity? identity = directory.Identity;
+        if (identity is null)
+        {
+            return null;
+        }
+
+        if (!string.Equals(identity.Name, _settings.Name, StringComparison.Ordinal))
+        {
+            throw new DataDirectoryException(directory.Path, -1,
+                $"it belongs to node {identity.Name} of cluster {identity.Cluster}, not to {_settings.Name}: use --name {identity.Name}, or "
+                + "another directory");
+        }
+
+        if (_settings.AreFoundersGiven && identity.State == BootstrapPhase.Formed
+            && InitialCluster.DescribeDifference(identity.InitialMembers, founders, "the data directory", "--cluster") is { } difference)
+        {
+            StartupLog.ListDiffers(_log, difference);
+        }
+
+        return identity;
+    }
+
+    private void Run(NodeIdentity identity)
+    {
+        lock (_assembly)
+        {
+            if (Volatile.Read(ref _stopping) is not null)
+            {
+                return;
+            }
+
+            RunningNode running;
+            try
+            {
+                running = RunningNode.Start(_settings, _files, _directory!, identity, _admission!.FindMoved,
+                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget), _progress, Fail, Removed);
+            }
+            catch (OperationCanceledException) when (_progress.IsAbandoned)
+            {
+                return;
+            }
+
+            Volatile.Write(ref _running, running);
+            _admission.Enter(running.Transport);
+            _started.SetResult(running.Replica);
+        }
+    }
+
+    private void Removed(string source)
+    {
+        if (Interlocked.Exchange(ref _isRemoved, 1) == 0)
+        {
+            StartupLog.RemovedFromCluster(_log, source);
+            _onRemoved();
+        }
+    }
+
+    /// <summary>Ends the process because this node has failed. Only the first call counts.</summary>
+    internal void Fail(Exception exception)
+    {
+        if (Interlocked.Exchange(ref _hasFailed, 1) == 0)
+        {
+            NodeFailure failure = NodeFailure.From(exception is LostEntriesException lost ? OlderCopy(lost) : exception);
+
+            // A stack trace helps only with our own bugs; elsewhere it would bury the line that says what to do.
+            StartupLog.Fatal(_log, failure.ExitCode, failure.Line, failure.ExitCode == NodeFailure.Invariant ? exception : null);
+            _onFatal(failure.ExitCode, failure.Line);
+        }
+    }
+
+    private DataDirectoryException OlderCopy(LostEntriesException lost) => new(
+        _settings.DataPath, -1, $"{lost.Message}: the directory was restored from an older copy, or its disk lost data that it had confirmed",
+        $"The node may also have forgotten its votes, so {_settings.Name} must not run with this directory. Replace the node (kvctl member "
+            + $"replace {_settings.Name}), or restore the latest state of the directory");
+
+    private void Stop(TimeSpan limit)
+    {
+        long started = Stopwatch.GetTimestamp();
+        if (Running is not null)
+        {
+            StartupLog.Stopping(_log, (long)limit.TotalMilliseconds);
+        }
+
+        Volatile.Read(ref _admission)?.Dispose();
+        lock (_assembly)
+        {
+            try
+            {
+                Running?.Stop(limit);
+            }
+            catch (StorageIoException hanging)
+            {
+                // Ends the process here: closing the files could hang as well.
+                Fail(hanging);
+            }
+            finally
+            {
+                Close();
+            }
+        }
+
+        if (Running is not null)
+        {
+            StartupLog.Stopped(_log, (long)Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+        }
+    }
+
+    /// <summary>Closes everything in reverse order; the directory's lock goes last.</summary>
+    private void Close()
+    {
+        _admission?.Dispose();
+        _listener?.Dispose();
+        Running?.Dispose();
+        Faults?.Dispose();
+        _directory?.Dispose();
+    }
+
+    /// <summary>The configuration with client addresses filled in; remade when either changes.</summary>
+    private sealed class MembersView
+    {
+        private readonly Configuration _configuration;
+        private readonly object _addresses;
+
+        public MembersView(RunningNode running)
+        {
+            _configuration = running.Replica.Status.Configuration;
+            var addresses = running.Transport.ClientAddresses;
+            _addresses = addresses;
+            Members = _configuration.Map(member => member with { ClientAddress = addresses.GetValueOrDefault(member.Id, member.ClientAddress) });
+        }
+
+        public Configuration Members { get; }
+
+        public bool IsOf(RunningNode running) => ReferenceEquals(_configuration, running.Replica.Status.Configuration)
+            && ReferenceEquals(_addresses, running.Transport.ClientAddresses);
+    }
+}

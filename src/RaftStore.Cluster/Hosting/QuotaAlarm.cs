@@ -1,0 +1,28 @@
+using RaftStore.Kv.Reads;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>Logs when the store is nearly full, before puts are refused. Two thresholds keep it from repeating itself. Not thread-safe.</summary>
+/// <param name="ownBytes">The node's own quota; 0 for none.</param>
+internal sealed class QuotaAlarm(ILogger log, long ownBytes)
+{
+    private const int QuietPercent = 85;
+
+    private bool _isOn;
+
+    /// <summary>Compares the state with the last one.</summary>
+    public void Look(KvView view)
+    {
+        QuotaUse use = QuotaUse.Of(view, ownBytes);
+        if (!_isOn && use.IsNearlyFull)
+        {
+            _isOn = true;
+            StartupLog.QuotaNearlyReached(log, use.UsedBytes, use.LimitBytes, view.AppliedIndex);
+        }
+        else if (_isOn && use.Percent < QuietPercent)
+        {
+            _isOn = false;
+            StartupLog.QuotaHasRoom(log, use.UsedBytes, use.LimitBytes, view.AppliedIndex);
+        }
+    }
+}

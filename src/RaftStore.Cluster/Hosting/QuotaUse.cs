@@ -1,0 +1,29 @@
+using RaftStore.Kv.Reads;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>How full the store is on this node.</summary>
+/// <param name="UsedBytes">What counts towards that quota and does not give way to puts.</param>
+/// <param name="LimitBytes">The cluster's quota or the node's own, whichever is closer to being reached.</param>
+/// <param name="IsReadOnly">True if the cluster refuses every put.</param>
+internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool IsReadOnly)
+{
+    /// <summary>How much of the quota is used.</summary>
+    public double Percent => UsedBytes * 100.0 / LimitBytes;
+
+    /// <summary>True if it is time to warn.</summary>
+    public bool IsNearlyFull => Percent >= 90;
+
+    /// <summary>True if puts are refused, or soon will be.</summary>
+    public bool HasAlarm => IsReadOnly || IsNearlyFull;
+
+    /// <summary>Measures a state.</summary>
+    /// <param name="ownBytes">The node's own quota; 0 for none.</param>
+    public static QuotaUse Of(KvView view, long ownBytes)
+    {
+        QuotaUse cluster = new(view.LiveBytes, view.Limits.EffectiveQuotaBytes, view.Limits.IsReadOnly);
+
+        // As in etcd, the node's own quota counts history too.
+        return ownBytes > 0 && ownBytes - view.UsedBytes < cluster.LimitBytes - cluster.UsedBytes ? new(view.UsedBytes, ownBytes, cluster.IsReadOnly) : cluster;
+    }
+}

@@ -1,0 +1,188 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using RaftStore.Cluster.Faults;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
+using RaftStore.Node;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Threads;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>A node of a formed cluster, with everything that runs for it: log, pump, connections to its peers.</summary>
+internal sealed class RunningNode : IDisposable
+{
+    /// <summary>ETIMEDOUT.</summary>
+    private const int TimedOutErrno = 110;
+
+    private readonly NodeRuntime _runtime;
+    private readonly WriteAheadLog _log;
+    private readonly StatusLogger _watch;
+    private readonly MemoryMonitor _memory;
+    private readonly AddressPublisher _own;
+    private readonly FaultInjector? _faults;
+    private readonly string _directory;
+
+    private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, NodeDependencies surroundings,
+        ServerSettings settings, Action<string> onRemoved)
+    {
+        Identity = identity;
+        Replica = replica;
+        Transport = transport;
+        _runtime = runtime;
+        _log = log;
+        _watch = new StatusLogger(replica, transport.NameOf, settings, surroundings.Log, onRemoved);
+        _memory = new MemoryMonitor(replica, surroundings.Budget, surroundings.Log);
+        _own = new AddressPublisher(replica, surroundings.Clock, transport.Self, surroundings.Log);
+        _faults = surroundings.Faults;
+        _directory = settings.DataPath;
+    }
+
+    /// <summary>The node's identity.</summary>
+    public NodeIdentity Identity { get; }
+
+    /// <summary>The node itself.</summary>
+    public Replica Replica { get; }
+
+    /// <summary>The connections to its peers.</summary>
+    public PeerTransport Transport { get; }
+
+    /// <summary>Recovers the node from disk and starts its threads.</summary>
+    /// <param name="settings">The server's settings.</param>
+    /// <param name="files">The disk.</param>
+    /// <param name="directory">The open data directory; the caller still owns it.</param>
+    /// <param name="identity">The node's identity in a formed cluster.</param>
+    /// <param name="findMoved">Further addresses to try for the node of that name; called before every attempt to connect.</param>
+    /// <param name="surroundings">What the node needs from its host.</param>
+    /// <param name="progress">Receives the progress of recovery.</param>
+    /// <param name="onFatal">Called once if the node fails.</param>
+    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of the news; may be called several times.</param>
+    /// <exception cref="DataDirectoryException">Something in the directory is damaged.</exception>
+    public static RunningNode Start(
+        ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,
+            NodeDependencies surroundings,
+        StartProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
+    {
+        Stopwatch watch = Stopwatch.StartNew();
+        (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget) = surroundings;
+        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
+            NowMicroseconds, progress.Take, budget.LogCacheBytes);
+        try
+        {
+            LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
+            Configuration members = recovered.Start.Initial.Configuration;
+            PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, settings.Advertise, settings.PeerAdvertise);
+            Replica? started = null;
+            PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
+                member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);
+            Replica replica = new(MakeOptions(settings, identity, budget), recovered.Start, faults?.Over(transport) ?? transport);
+            Volatile.Write(ref started, replica);
+            NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients);
+            faults?.Drive(runtime);
+            RunningNode running = new(identity, replica, transport, runtime, recovered.Log, surroundings, settings, onRemoved);
+            runtime.Start();
+            transport.Start(new PeerEvents(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved),
+                replica.Status.Configuration);
+            running._own.Start();
+            StartupLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
+            return running;
+        }
+        catch
+        {
+            recovered.Log.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Refuses new requests, finishes pending ones for at most <paramref name="limit"/>, syncs, and stops every thread.</summary>
+    /// <exception cref="StorageIoException">The disk hangs, so the last entries are not synced and a thread still waits for it.</exception>
+    public void Stop(TimeSpan limit)
+    {
+        Replica.BeginShutdown();
+        if (!_runtime.Stop((int)Math.Clamp(limit.TotalMilliseconds, 0, int.MaxValue)))
+        {
+            throw new StorageIoException("fdatasync", _directory, -1, TimedOutErrno, "the disk hangs, and the node was told to stop");
+        }
+    }
+
+    /// <summary>Closes the connections and the log. Call <see cref="Stop"/> first.</summary>
+    public void Dispose()
+    {
+        _own.Dispose();
+        _watch.Dispose();
+        _memory.Dispose();
+        _faults?.Dispose();
+        Transport.Dispose();
+        _runtime.Dispose();
+        _log.Dispose();
+    }
+
+    /// <summary>Addresses to try for a member: from the configuration, from <c>--cluster</c>, then from DNS, so that machines can move. A wrong one
+    /// does no harm, because the handshake checks the cluster and both ids.</summary>
+    private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
+    [
+        .. settings.InitialMembers
+            .Where(founder => string.Equals(founder.Name, member.Name, StringComparison.Ordinal))
+            .Select(founder => founder.PeerAddress)
+            .Prepend(member.PeerAddress)
+            .Concat(findMoved(member.Name))
+            .Distinct(StringComparer.OrdinalIgnoreCase),
+    ];
+
+    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget)
+    {
+        Span<byte> seed = stackalloc byte[sizeof(ulong)];
+        RandomNumberGenerator.Fill(seed);
+        return new NodeOptions
+        {
+            Raft = new RaftOptions
+            {
+                Id = identity.Node,
+                Seed = BitConverter.ToUInt64(seed),
+                HeartbeatIntervalMs = settings.HeartbeatMs,
+                MinElectionTimeoutMs = settings.MinElectionTimeoutMs,
+                MaxElectionTimeoutMs = settings.MaxElectionTimeoutMs,
+                CatchUpBytes = budget.LogCacheBytes,
+                MaxUnappliedBytes = budget.UnappliedBytes,
+            },
+            Cluster = identity.Cluster,
+            SnapshotLogBytes = settings.SnapshotLogBytes,
+            MaxInputBytes = budget.QueuedBytes,
+            MemoryQuotaBytes = budget.QuotaBytes,
+            MaxStoreBytes = budget.MaxStoreBytes,
+        };
+    }
+
+    private static void LogRecovery(ILogger log, NodeIdentity identity, RecoveredNode recovered, long elapsedMs)
+    {
+        RecoveredLog found = recovered.Found;
+        long lastIndex = LastIndexOf(found);
+        long snapshotIndex = recovered.Start.Snapshots.Latest?.Metadata.LastIncluded.Index ?? 0;
+        StartupLog.Recovered(log, identity.Cluster, identity.Name, identity.Node, snapshotIndex, lastIndex, recovered.Start.Initial.Applied.Index,
+            found.HardState.Term, elapsedMs);
+        if (found.TornBytes > 0)
+        {
+            StartupLog.TornTail(log, found.TornBytes, lastIndex, found.HardState.Term);
+        }
+    }
+
+    private static long LastIndexOf(RecoveredLog found) => found.Batches.Count == 0 ? found.Base.Index : found.Batches[^1].LastIndex;
+
+    private static long NowMicroseconds() => Stopwatch.GetTimestamp() / (Stopwatch.Frequency / 1_000_000);
+}
+
+/// <summary>What a running node needs from its host.</summary>
+/// <param name="Network">What its peer connections share.</param>
+/// <param name="Clock">Its clock.</param>
+/// <param name="Faults">The fault injector, or null if it is off.</param>
+/// <param name="Log">The node's own log.</param>
+/// <param name="Budget">Its memory.</param>
+internal sealed record NodeDependencies(PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget);

@@ -1,0 +1,49 @@
+using RaftStore.Node.Recovery;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>Reports how much of the disk a starting node has read, which can take minutes: in the log every few seconds, and in the node's status
+/// at any time.</summary>
+internal sealed class StartProgress(ILogger log)
+{
+    /// <summary>Time between two log lines; a shorter start logs none.</summary>
+    private const long IntervalMs = 5000;
+
+    private long _saidMs = Environment.TickCount64;
+    private RecoveryProgress? _last;
+    private volatile bool _isAbandoned;
+
+    /// <summary>The progress in one sentence.</summary>
+    public string Detail => Volatile.Read(ref _last) is { } last ? $"the node is starting: {Describe(last)}" : "the node is starting";
+
+    /// <summary>True if the startup was abandoned.</summary>
+    public bool IsAbandoned => _isAbandoned;
+
+    /// <summary>Ends the startup at its next step.</summary>
+    public void Abandon() => _isAbandoned = true;
+
+    /// <summary>Records progress. Called by the starting thread.</summary>
+    /// <exception cref="OperationCanceledException">The start was abandoned.</exception>
+    public void Take(RecoveryProgress progress)
+    {
+        if (_isAbandoned)
+        {
+            throw new OperationCanceledException("The node was stopped while it started.");
+        }
+
+        Volatile.Write(ref _last, progress);
+        long nowMs = Environment.TickCount64;
+        if (nowMs - _saidMs >= IntervalMs)
+        {
+            _saidMs = nowMs;
+            StartupLog.Recovering(log, Describe(progress));
+        }
+    }
+
+    private static string Describe(RecoveryProgress progress) => progress.Stage switch
+    {
+        RecoveryStage.Snapshot => FormattableString.Invariant($"it has loaded {progress.Done >> 20} of {progress.Total >> 20} MiB of its snapshot"),
+        RecoveryStage.Log => FormattableString.Invariant($"it has read {progress.Done} of {progress.Total} segments of its log"),
+        _ => throw new NotSupportedException($"Unknown stage {progress.Stage}."),
+    };
+}

@@ -1,0 +1,145 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>Log lines of startup, shutdown and a running node: event ids 2200 to 2399.</summary>
+internal static partial class StartupLog
+{
+    [LoggerMessage(2200, LogLevel.Information, "Node {Name}: data in {Path}, peers on {PeerListen}, {Cluster}")]
+    public static partial void Starting(ILogger log, string name, string path, string peerListen, string cluster);
+
+    [LoggerMessage(2201, LogLevel.Information,
+        "Recovered cluster {Cluster}, node {Name} (id {Id}): snapshot up to index {SnapshotIndex}, log up to index {LastIndex}, applied up to index "
+        + "{AppliedIndex}, term {Term}, in {ElapsedMs} ms")]
+    public static partial void Recovered(ILogger log, ClusterId cluster, string name, NodeId id, long snapshotIndex, long lastIndex, long appliedIndex,
+        long term, long elapsedMs);
+
+    [LoggerMessage(2319, LogLevel.Information, "Starting: {Detail}")]
+    public static partial void Recovering(ILogger log, string detail);
+
+    [LoggerMessage(2202, LogLevel.Warning,
+        "Dropped {Bytes} bytes of an unfinished write at the end of the log, left by a crash and never acknowledged (last index {LastIndex}, term {Term})")]
+    public static partial void TornTail(ILogger log, long bytes, long lastIndex, long term);
+
+    [LoggerMessage(2203, LogLevel.Warning,
+        "--cluster differs from the founders of this cluster: {Difference}. The data directory counts; --cluster only adds addresses to try")]
+    public static partial void ListDiffers(ILogger log, string difference);
+
+    [LoggerMessage(2204, LogLevel.Information, "Node {Name} (id {Id}) of cluster {Cluster} is running, term {Term}, last index {LastIndex}")]
+    public static partial void Running(ILogger log, string name, NodeId id, ClusterId cluster, long term, long lastIndex);
+
+    [LoggerMessage(2205, LogLevel.Information, "Stopping the node: pending work has {LimitMs} ms to finish")]
+    public static partial void Stopping(ILogger log, long limitMs);
+
+    [LoggerMessage(2206, LogLevel.Information, "Node stopped after {ElapsedMs} ms")]
+    public static partial void Stopped(ILogger log, long elapsedMs);
+
+    [LoggerMessage(2207, LogLevel.Critical, "The node exits with code {ExitCode}: {Reason}")]
+    public static partial void Fatal(ILogger log, int exitCode, string reason, Exception? exception);
+
+    [LoggerMessage(2300, LogLevel.Information, "{Role} in term {Term} (commit index {CommitIndex}, durable index {DurableIndex})")]
+    public static partial void RoleChanged(ILogger log, RaftRole role, long term, long commitIndex, long durableIndex);
+
+    [LoggerMessage(2321, LogLevel.Information, "This node no longer leads: {Why} (term {Term}, applied index {AppliedIndex})")]
+    public static partial void SteppedDown(ILogger log, string why, long term, long appliedIndex);
+
+    [LoggerMessage(2301, LogLevel.Information, "{Leader} leads in term {Term} (applied index {AppliedIndex})")]
+    public static partial void LeaderChanged(ILogger log, string leader, long term, long appliedIndex);
+
+    [LoggerMessage(2302, LogLevel.Warning,
+        "No leader in term {Term} (applied index {AppliedIndex}): writes and linearizable reads wait or are refused")]
+    public static partial void LeaderLost(ILogger log, long term, long appliedIndex);
+
+    [LoggerMessage(2303, LogLevel.Information, "New snapshot up to index {SnapshotIndex} (term {Term}, applied index {AppliedIndex})")]
+    public static partial void SnapshotChanged(ILogger log, long snapshotIndex, long term, long appliedIndex);
+
+    [LoggerMessage(2315, LogLevel.Error,
+        "Dropped the snapshot up to entry {LastIncluded} from node {Sender}, which arrived damaged: {Reason} (term {Term}, applied index {AppliedIndex}). "
+        + "This node asks for it again. If this repeats, check that node's disk and memory, or let another node lead (kvctl transfer)")]
+    public static partial void SnapshotRefused(ILogger log, EntryId lastIncluded, NodeId sender, string reason, long term, long appliedIndex);
+
+    [LoggerMessage(2318, LogLevel.Error,
+        "This node's snapshot up to entry {LastIncluded} is damaged on disk: {Reason} (term {Term}, applied index {AppliedIndex}). A new one is being "
+        + "written from memory; until then the node could not restart. Check the disk (dmesg, smartctl)")]
+    public static partial void SnapshotDamaged(ILogger log, EntryId lastIncluded, string reason, long term, long appliedIndex);
+
+    [LoggerMessage(2325, LogLevel.Error,
+        "This node's log is damaged on disk before entry {BeforeIndex}: {Reason} (term {Term}, applied index {AppliedIndex}). A snapshot is being written "
+        + "to replace it; until then the node could not restart. Check the disk (dmesg, smartctl)")]
+    public static partial void LogDamaged(ILogger log, long beforeIndex, string reason, long term, long appliedIndex);
+
+    [LoggerMessage(2304, LogLevel.Error,
+        "The disk of {Directory} is full (durable index {DurableIndex}, term {Term}). The cluster refuses puts if too few members have space; reads, deletions "
+        + "and compactions still work. Delete keys and compact, or free space on that disk")]
+    public static partial void LogSpaceGone(ILogger log, string directory, long durableIndex, long term);
+
+    [LoggerMessage(2320, LogLevel.Error,
+        "The disk of {Directory} is nearly full: {FreeMiB} MiB are free, and the next snapshot needs {NeededMiB} MiB (durable index {DurableIndex}, term "
+        + "{Term}). The cluster refuses puts if too few members have space; reads, deletions and compactions still work. Delete keys and compact, or free "
+        + "space on that disk")]
+    public static partial void SnapshotSpaceGone(ILogger log, string directory, long freeMiB, long neededMiB, long durableIndex, long term);
+
+    [LoggerMessage(2316, LogLevel.Error,
+        "Memory is nearly used up: {UsedBytes} of {LimitBytes} bytes (term {Term}, applied index {AppliedIndex}). While this node leads, it refuses "
+        + "puts. Delete keys, or raise --max-memory")]
+    public static partial void MemoryGone(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
+
+    [LoggerMessage(2317, LogLevel.Information,
+        "Memory has recovered: {UsedBytes} of {LimitBytes} bytes are used (term {Term}, applied index {AppliedIndex})")]
+    public static partial void MemoryBack(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
+
+    [LoggerMessage(2343, LogLevel.Information,
+        "Rules version {Version} is in force. Builds that lack it can no longer run in this cluster (term {Term}, applied index {AppliedIndex})")]
+    public static partial void RulesRaised(ILogger log, int version, long term, long appliedIndex);
+
+    [LoggerMessage(2340, LogLevel.Warning,
+        "The store is nearly full: it uses {UsedBytes} bytes of a quota of {LimitBytes}. At the quota, puts are refused. Delete keys, or raise --max-memory "
+        + "of the smallest voter, and the setting quotaBytes or --quota if you set them (applied index {AppliedIndex})")]
+    public static partial void QuotaNearlyReached(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
+
+    [LoggerMessage(2341, LogLevel.Information,
+        "The store has room again: it uses {UsedBytes} bytes of a quota of {LimitBytes} (applied index {AppliedIndex})")]
+    public static partial void QuotaHasRoom(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
+
+    [LoggerMessage(2342, LogLevel.Error,
+        "Making the cluster read-only: the store uses {UsedBytes} bytes, and this node's --quota is {LimitBytes}. Delete keys and compact, or raise --quota. "
+        + "Then run 'kvctl settings set readOnly=0' (applied index {AppliedIndex})")]
+    public static partial void OwnQuotaReached(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
+
+    [LoggerMessage(2306, LogLevel.Information,
+        "Members: voters {Voters}; learners {Learners}{Change} (term {Term}, applied index {AppliedIndex})")]
+    public static partial void MembersChanged(ILogger log, string voters, string learners, string change, long term, long appliedIndex);
+
+    [LoggerMessage(2307, LogLevel.Warning,
+        "This node was removed from its cluster ({Source}). It exits with code 0. You can delete its data directory; its id is never used again")]
+    public static partial void RemovedFromCluster(ILogger log, string source);
+
+    [LoggerMessage(2308, LogLevel.Information, "Handing over leadership before stopping: {Result} (member {Member})")]
+    public static partial void HandedOver(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);
+
+    [LoggerMessage(2305, LogLevel.Information, "The disk has space again (durable index {DurableIndex}, term {Term})")]
+    public static partial void LogSpaceBack(ILogger log, long durableIndex, long term);
+
+    [LoggerMessage(2311, LogLevel.Error,
+        "This node's state differs from the others' at applied index {Index} ({OwnHash} here, {OtherHash} there; term {Term}, applied index "
+        + "{AppliedIndex}). It serves no requests and does not lead until it is repaired; a restart does not help. Copy its data directory, report this, "
+        + "then run kvctl member repair with its name")]
+    public static partial void Diverged(ILogger log, long index, string ownHash, string otherHash, long term, long appliedIndex);
+
+    [LoggerMessage(2312, LogLevel.Error,
+        "This node is still quarantined: at applied index {Index} its state differed from the others' ({OwnHash} here, {OtherHash} there; term {Term}, "
+        + "applied index {AppliedIndex}). It serves no requests and does not lead until it is repaired: run kvctl member repair with its name")]
+    public static partial void StillDiverged(ILogger log, long index, string ownHash, string otherHash, long term, long appliedIndex);
+
+    [LoggerMessage(2313, LogLevel.Warning,
+        "Repair: {Stage}, snapshot up to index {SnapshotIndex}, {ReceivedBytes} of {LengthBytes} bytes (term {Term}, applied index {AppliedIndex})")]
+    public static partial void Repairing(ILogger log, RaftStore.Node.RepairStage stage, long snapshotIndex, long receivedBytes, long lengthBytes,
+        long term, long appliedIndex);
+
+    [LoggerMessage(2314, LogLevel.Warning,
+        "Repaired: this node serves requests again (term {Term}, applied index {AppliedIndex}, from a snapshot up to index {SnapshotIndex}; "
+        + "0 means that its own state was trusted)")]
+    public static partial void Repaired(ILogger log, long term, long appliedIndex, long snapshotIndex);
+}

@@ -1,0 +1,203 @@
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv;
+using RaftStore.Node;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>Logs changes of the node's status. It polls ten times a second, so that the pump never waits for a log line. A role held for less than
+/// that may go unlogged, but its term is always logged.</summary>
+internal sealed class StatusLogger : IDisposable
+{
+    private const int IntervalMs = 100;
+
+    private readonly Replica _replica;
+    private readonly Func<NodeId, string?> _nameOf;
+    private readonly string _directory;
+    private readonly ILogger _log;
+    private readonly Action<string> _onRemoved;
+    private readonly Lock _gate = new();
+    private readonly Timer _timer;
+    private readonly LeaderChangeFilter _leaderNews;
+    private readonly QuotaAlarm _quota;
+    private NodeStatus _seen;
+    private RulesVersion _rules;
+
+    /// <summary>Starts polling.</summary>
+    /// <param name="replica">The node to watch.</param>
+    /// <param name="nameOf">The node's name as its connections know it, or null. A new leader may not be in this node's configuration yet.</param>
+    /// <param name="settings">The server's settings.</param>
+    /// <param name="log">Where to log.</param>
+    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of the news.</param>
+    public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
+    {
+        _replica = replica;
+        _nameOf = nameOf;
+        _directory = settings.DataPath;
+        _log = log;
+        _onRemoved = onRemoved;
+        _quota = new QuotaAlarm(log, settings.QuotaBytes);
+        _seen = replica.Status;
+        _rules = replica.View?.Rules ?? RulesVersion.V1;
+        _leaderNews = new LeaderChangeFilter(_seen.Leader, _seen.Term);
+        if (_seen.Divergence is { } divergence)
+        {
+            StartupLog.StillDiverged(log, divergence.Index, divergence.OwnHash, divergence.OtherHash, _seen.Term, _seen.AppliedIndex);
+        }
+
+        if (_seen.IsRemoved)
+        {
+            onRemoved("according to its snapshot");
+        }
+
+        _timer = new Timer(_ => Look(), state: null, IntervalMs, IntervalMs);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _timer.Dispose();
+
+    private void Look()
+    {
+        lock (_gate)
+        {
+            NodeStatus before = _seen;
+            _seen = _replica.Status;
+            if (!ReferenceEquals(before, _seen))
+            {
+                NoteChanges(before, _seen);
+            }
+
+            NoteLeader(_seen);
+            if (_replica.View is { } view)
+            {
+                _quota.Look(view);
+                if (view.Rules > _rules)
+                {
+                    _rules = view.Rules;
+                    StartupLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
+                }
+            }
+        }
+    }
+
+    private void NoteChanges(NodeStatus before, NodeStatus now)
+    {
+        if (before.Role == RaftRole.Leader && now.Role != RaftRole.Leader)
+        {
+            StartupLog.SteppedDown(_log, TextOf(now.StepDownReason), now.Term, now.AppliedIndex);
+        }
+
+        if (now.Role != before.Role || (now.Role != RaftRole.Follower && now.Term != before.Term))
+        {
+            StartupLog.RoleChanged(_log, now.Role, now.Term, now.CommitIndex, now.DurableIndex);
+        }
+
+        NoteState(before, now);
+        if (now.SnapshotIndex != before.SnapshotIndex)
+        {
+            StartupLog.SnapshotChanged(_log, now.SnapshotIndex, now.Term, now.AppliedIndex);
+        }
+
+        if (now.RefusedSnapshot is { } refused && !ReferenceEquals(refused, before.RefusedSnapshot))
+        {
+            StartupLog.SnapshotRefused(_log, refused.LastIncluded, refused.Sender, refused.Reason, now.Term, now.AppliedIndex);
+        }
+
+        if (now.DamagedSnapshot is { } damaged && !ReferenceEquals(damaged, before.DamagedSnapshot))
+        {
+            StartupLog.SnapshotDamaged(_log, damaged.LastIncluded, damaged.Reason, now.Term, now.AppliedIndex);
+        }
+
+        if (now.DamagedLog is { } log && !ReferenceEquals(log, before.DamagedLog))
+        {
+            StartupLog.LogDamaged(_log, log.BeforeIndex, log.Reason, now.Term, now.AppliedIndex);
+        }
+
+        if (now.HasLogSpace != before.HasLogSpace)
+        {
+            NoteLogSpace(now);
+        }
+
+        if (!ReferenceEquals(now.AppliedConfiguration, before.AppliedConfiguration))
+        {
+            NoteMembers(now);
+        }
+    }
+
+    private static string TextOf(StepDownReason reason) => reason switch
+    {
+        StepDownReason.NewerTerm => "another node leads or campaigns in a newer term",
+        StepDownReason.NoQuorum => "it heard from too few voters for an election timeout",
+        StepDownReason.DiskStuck => "its disk did not respond for an election timeout",
+        StepDownReason.NoCapacity => "it is short of disk space or memory, and handed over to a member with room",
+        StepDownReason.Transfer => "it was asked to hand over",
+        StepDownReason.NotVoter => "it no longer has a vote",
+        StepDownReason.StateCorrupt => "its state is wrong",
+        _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
+    };
+
+    private void NoteState(NodeStatus before, NodeStatus now)
+    {
+        if (now.Divergence is { } divergence && before.Divergence is null)
+        {
+            StartupLog.Diverged(_log, divergence.Index, divergence.OwnHash, divergence.OtherHash, now.Term, now.AppliedIndex);
+        }
+        else if (now.Divergence is null && before.Divergence is not null)
+        {
+            StartupLog.Repaired(_log, now.Term, now.AppliedIndex, now.Repair.Index);
+        }
+        else if (now.Repair.Stage != before.Repair.Stage)
+        {
+            StartupLog.Repairing(_log, now.Repair.Stage, now.Repair.Index, now.Repair.ReceivedBytes, now.Repair.LengthBytes, now.Term, now.AppliedIndex);
+        }
+    }
+
+    private void NoteLeader(NodeStatus now)
+    {
+        LeaderChange change = _leaderNews.Look(now.Leader, now.Term, Environment.TickCount64);
+        if (change == LeaderChange.Lost)
+        {
+            StartupLog.LeaderLost(_log, now.Term, now.AppliedIndex);
+        }
+        else if (change == LeaderChange.Found)
+        {
+            string name = now.Configuration.Find(now.Leader)?.Name ?? _nameOf(now.Leader) ?? now.Leader.ToString();
+            StartupLog.LeaderChanged(_log, name, now.Term, now.AppliedIndex);
+        }
+    }
+
+    private void NoteMembers(NodeStatus now)
+    {
+        Configuration members = now.AppliedConfiguration;
+        StartupLog.MembersChanged(
+            _log,
+            string.Join(", ", members.Voters.Select(member => member.Name)),
+            members.Learners.IsEmpty ? "none" : string.Join(", ", members.Learners.Select(member => member.Name)),
+            members.IsJoint ? "; a change of voters is under way" : "",
+            now.Term,
+            now.AppliedIndex);
+        if (now.IsRemoved)
+        {
+            _onRemoved($"according to an entry up to {now.AppliedIndex} of its own log");
+        }
+    }
+
+    private void NoteLogSpace(NodeStatus now)
+    {
+        if (now.HasLogSpace)
+        {
+            StartupLog.LogSpaceBack(_log, now.DurableIndex, now.Term);
+        }
+        else if (now.DiskShortage is { } shortage)
+        {
+            StartupLog.SnapshotSpaceGone(_log, _directory, shortage.FreeBytes >> 20, shortage.NeededBytes >> 20, now.DurableIndex, now.Term);
+        }
+        else
+        {
+            StartupLog.LogSpaceGone(_log, _directory, now.DurableIndex, now.Term);
+        }
+    }
+}

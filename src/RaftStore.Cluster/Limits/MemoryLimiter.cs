@@ -1,0 +1,178 @@
+namespace RaftStore.Cluster.Limits;
+
+/// <summary>An owner of permits that depends on a client to give them back.</summary>
+internal interface IEvictable
+{
+    /// <summary>How many bytes its client has taken so far.</summary>
+    long SentBytes { get; }
+
+    /// <summary>Closes its connection, which ends its permits. Must not block.</summary>
+    void Evict();
+}
+
+/// <summary>One share of the <see cref="MemoryBudget"/>. Whoever is about to hold memory for a client takes a permit first. Any thread.</summary>
+/// <remarks>An owner, such as a connection, gets a further permit only while it holds less than is free: the dynamic threshold of Choudhury and Hahne (1998).
+/// Permits of more than a quarter of the share come on top of it, for one owner at a time. An owner that makes no progress while others wait is evicted.
+/// </remarks>
+/// <param name="capacityBytes">The size of the share.</param>
+/// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take for <see cref="MinProgressBytes"/> while others wait.</param>
+internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 3000)
+{
+    private const int MinProgressBytes = 64 << 10;
+
+    /// <summary>The timeout is counted in sweeps, not by the clock. So a node that has stood still does not blame its clients.</summary>
+    private const int MaxStalledSweeps = 6;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<object, Holder> _holders = [];
+    private readonly LinkedList<(object Owner, long Bytes, TaskCompletionSource<Permit?> Granted)> _waiting = [];
+    private long _usedBytes;
+    private long _largeBytes;
+    private object? _largeOwner;
+    private long _nextSweepMs;
+
+    /// <summary>The size of the share, in bytes.</summary>
+    public long CapacityBytes => capacityBytes;
+
+    /// <summary>The largest permit, in bytes. It always suffices for the longest value in any encoding, together with the one that it replaced.</summary>
+    public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
+
+    /// <summary>Bytes of all permits.</summary>
+    public long UsedBytes => Volatile.Read(ref _usedBytes);
+
+    private int SweepIntervalMs => stallTimeoutMs / MaxStalledSweeps;
+
+    /// <summary>Takes a permit if it fits now.</summary>
+    public Permit? TryAcquire(object owner, long bytes)
+    {
+        lock (_gate)
+        {
+            Holder? holder = _holders.GetValueOrDefault(owner);
+            bool isLarge = bytes > capacityBytes / 4;
+            long ownLargeBytes = _largeOwner == owner ? _largeBytes : 0;
+            if (isLarge ? _largeBytes > ownLargeBytes || _largeBytes + bytes > MaxPermitBytes
+                : capacityBytes - (_usedBytes - _largeBytes) - bytes < (holder?.Bytes ?? 0) - ownLargeBytes)
+            {
+                return null;
+            }
+
+            holder ??= _holders[owner] = new Holder { SentBytes = (owner as IEvictable)?.SentBytes ?? 0 };
+            holder.Bytes += bytes;
+            _usedBytes += bytes;
+            (_largeOwner, _largeBytes) = isLarge ? (owner, _largeBytes + bytes) : (_largeOwner, _largeBytes);
+            return new Permit(this, owner, bytes, isLarge);
+        }
+    }
+
+    /// <summary>Waits for a permit. Those who wait get theirs in order, as far as they fit.</summary>
+    /// <returns>Null if the time is up, or if it can never fit.</returns>
+    public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        TaskCompletionSource<Permit?> granted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        LinkedListNode<(object, long, TaskCompletionSource<Permit?>)> waiter;
+        lock (_gate)
+        {
+            if (TryAcquire(owner, bytes) is var permit && (permit is not null || bytes > MaxPermitBytes))
+            {
+                return permit;
+            }
+
+            waiter = _waiting.AddLast((owner, bytes, granted));
+        }
+
+        await using Timer sweeper = new(_ => EvictStalled(), state: null, 0, SweepIntervalMs);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        end.CancelAfter(timeout);
+        using CancellationTokenRegistration leaving = end.Token.Register(() =>
+        {
+            lock (_gate)
+            {
+                waiter.List?.Remove(waiter);
+                granted.TrySetResult(null);
+            }
+        });
+        return await granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
+    }
+
+    private void EvictStalled()
+    {
+        lock (_gate)
+        {
+            long nowMs = Environment.TickCount64;
+            if (nowMs < _nextSweepMs)
+            {
+                return;
+            }
+
+            _nextSweepMs = nowMs + (SweepIntervalMs * 9 / 10);
+            foreach ((object owner, Holder holder) in _holders.Where(held => held.Key is IEvictable))
+            {
+                var client = (IEvictable)owner;
+                if (client.SentBytes - holder.SentBytes >= MinProgressBytes)
+                {
+                    (holder.SentBytes, holder.StalledSweeps) = (client.SentBytes, 0);
+                }
+                else if (++holder.StalledSweeps > MaxStalledSweeps && _waiting.Any(waiter => waiter.Owner != owner))
+                {
+                    client.Evict();
+                }
+            }
+        }
+    }
+
+    private void Release(object owner, long bytes, bool isLarge)
+    {
+        _usedBytes -= bytes;
+        _largeBytes -= isLarge ? bytes : 0;
+        _largeOwner = _largeBytes > 0 ? _largeOwner : null;
+        if ((_holders[owner].Bytes -= bytes) == 0)
+        {
+            _holders.Remove(owner);
+        }
+
+        for (var waiter = _waiting.First; waiter is not null;)
+        {
+            var next = waiter.Next;
+            if (TryAcquire(waiter.Value.Owner, waiter.Value.Bytes) is { } permit)
+            {
+                _waiting.Remove(waiter);
+                waiter.Value.Granted.SetResult(permit);
+            }
+
+            waiter = next;
+        }
+    }
+
+    /// <summary>The right to hold some memory, until it is disposed.</summary>
+    internal sealed class Permit(MemoryLimiter limiter, object owner, long bytes, bool isLarge) : IDisposable
+    {
+        /// <summary>Its size in bytes.</summary>
+        public long Bytes { get; private set; } = bytes;
+
+        /// <summary>Gives back all but this many bytes.</summary>
+        public void ShrinkTo(long keptBytes)
+        {
+            lock (limiter._gate)
+            {
+                if (keptBytes < Bytes)
+                {
+                    (long released, Bytes) = (Bytes - keptBytes, keptBytes);
+                    limiter.Release(owner, released, isLarge);
+                }
+            }
+        }
+
+        /// <inheritdoc/>
+        public void Dispose() => ShrinkTo(0);
+    }
+
+    /// <summary>What one owner holds, and its last progress.</summary>
+    private sealed class Holder
+    {
+        public long Bytes { get; set; }
+
+        public long SentBytes { get; set; }
+
+        public int StalledSweeps { get; set; }
+    }
+}

@@ -1,0 +1,91 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using RaftStore.Cluster.Settings;
+
+namespace RaftStore.Cluster.Tls;
+
+/// <summary>Makes the checks that the other side of a connection will make, and says what is missing and what to do.</summary>
+internal static class CertificateChecks
+{
+    /// <summary>OpenSSL refuses shorter RSA keys at its usual security level.</summary>
+    private const int MinRsaBits = 2048;
+
+    /// <summary>The curves of ECDSA in RFC 8446, section 4.2.3.</summary>
+    private static readonly string?[] TlsCurves = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
+
+    private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
+    private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
+
+    /// <summary>A node's certificate must be good for both ends of a connection. Those of users, and those that serve clients, are good for one.</summary>
+    public static X509ChainPolicy PeerPolicy(TlsCredentials credentials)
+    {
+        X509ChainPolicy policy = credentials.TrustOnlyAuthorities()!;
+        policy.ApplicationPolicy.Add(ServerAuth);
+        policy.ApplicationPolicy.Add(ClientAuth);
+        return policy;
+    }
+
+    /// <summary>Whether a certificate is for a host name or an IP address. A wildcard covers one label.</summary>
+    public static bool Names(this X509Certificate2 certificate, string host) =>
+        Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
+
+    /// <summary>Why other nodes would refuse these credentials, each as what follows "it". Dates are checked elsewhere.</summary>
+    public static IEnumerable<string> ForPeers(TlsCredentials credentials, ServerSettings settings)
+    {
+        X509Certificate2 own = credentials.Certificate.TargetCertificate;
+        using X509Chain chain = new() { ChainPolicy = PeerPolicy(credentials) };
+        chain.ChainPolicy.ExtraStore.AddRange(credentials.Certificate.IntermediateCertificates.ToArray());
+        chain.Build(own);
+        X509ChainStatusFlags faults = TrustAnchors.FaultsOf(chain);
+        faults &= own.NotBefore > DateTime.Now || own.NotAfter < DateTime.Now ? ~X509ChainStatusFlags.NotTimeValid : faults;
+        string host = HostPort.TryParse(settings.PeerAdvertise, out HostPort address) ? address.Host : settings.Name;
+        return new[]
+        {
+            DescribePeerFaults(faults), CheckKey(own),
+            own.Names(settings.Name) || own.Names(host) ? null : $"names neither {settings.Name} nor {host}: add one to its subject alternative names",
+        }.OfType<string>();
+    }
+
+    /// <summary>Why clients would refuse these credentials, in the same form.</summary>
+    /// <param name="current">Those in use; null at the start. The node does not know whom clients trust, but they have trusted these.</param>
+    public static IEnumerable<string> ForClients(TlsCredentials credentials, TlsCredentials? current, ServerSettings settings)
+    {
+        X509Certificate2 own = credentials.Certificate.TargetCertificate;
+        bool mayServe = own.Extensions.OfType<X509EnhancedKeyUsageExtension>().All(usage => usage.EnhancedKeyUsages[ServerAuth.Value!] is not null);
+        X509Certificate2? old = current?.Certificate.TargetCertificate;
+        string? knownRoot = current?.Certificate.IntermediateCertificates.LastOrDefault()?.Issuer;
+        bool lacksChain = knownRoot is not null && knownRoot != own.Issuer && credentials.Certificate.IntermediateCertificates.Count == 0
+            && credentials.Authorities?.Any(authority => authority.Subject == own.Issuer) != true;
+        bool lostIssuer = old is not null && old.Issuer != old.Subject && own.Issuer == own.Subject;
+        string host = ClientUrl.TryParse(settings.Advertise, out ClientUrl url) ? url.Endpoint.Host : "";
+        return new[]
+        {
+            mayServe ? null : "lacks the extended key usage serverAuth: ask for a server certificate", CheckKey(own),
+            lostIssuer ? "is self-signed, unlike the one in use: if clients trust it, restart the node" : null,
+            lacksChain ? $"comes without the certificate of {own.Issuer}: append that to the file; if clients trust it as a root, restart the node" : null,
+            own.Names(host) ? null : $"does not name {host}, the host of --advertise: add that to its subject alternative names",
+        }.OfType<string>();
+    }
+
+    /// <summary>What is wrong with the chain of a node's certificate, as what follows "it"; null if nothing is.</summary>
+    public static string? DescribePeerFaults(X509ChainStatusFlags faults) => faults switch
+    {
+        X509ChainStatusFlags.NoError => null,
+        _ when faults.HasFlag(X509ChainStatusFlags.UntrustedRoot)
+            => "is not signed by an authority in --peer-tls-ca: add its authority there, or append the intermediate certificates to its file",
+        _ when faults.HasFlag(X509ChainStatusFlags.NotValidForUsage)
+            => "lacks one of the extended key usages serverAuth and clientAuth: a node needs both, so ask for a certificate with both",
+        _ when faults.HasFlag(X509ChainStatusFlags.NotTimeValid) => "has expired or is not valid yet, or its authority's has: renew it, and check the clocks",
+        _ => $"has an invalid chain ({faults}): ask its authority for another",
+    };
+
+    private static string? CheckKey(X509Certificate2 certificate)
+    {
+        using RSA? key = certificate.GetRSAPublicKey();
+        using ECDsa? curveKey = certificate.GetECDsaPublicKey();
+        return key?.KeySize < MinRsaBits ? $"has an RSA key of {key.KeySize} bits: use at least {MinRsaBits}"
+            : key is null && !TlsCurves.Contains(curveKey?.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value)
+                ? "has a key that TLS 1.3 cannot use here: use RSA, or one of the curves P-256, P-384 and P-521"
+            : null;
+    }
+}

@@ -1,0 +1,20 @@
+namespace RaftStore.Cluster.Tls;
+
+/// <summary>Log lines about certificates: event ids 2700 to 2799.</summary>
+internal static partial class SecurityLog
+{
+    [LoggerMessage(2700, LogLevel.Information, "The certificate for {Purpose} is {Subject}, valid until {NotAfter:u}")]
+    public static partial void CertificateInUse(ILogger log, string purpose, string subject, DateTime notAfter);
+
+    [LoggerMessage(2702, LogLevel.Warning, "The certificate for {Purpose} expires at {NotAfter:u}: replace {Path} and its key")]
+    public static partial void CertificateExpires(ILogger log, string purpose, DateTime notAfter, string path);
+
+    [LoggerMessage(2703, LogLevel.Error, "The audit log {Path} cannot be written: {Why}")]
+    public static partial void AuditFailed(ILogger logger, string path, string why);
+
+    [LoggerMessage(2701, LogLevel.Error, "The new certificate for {Purpose} in {Path} cannot be used, so the old one and the old authorities stay: {Why}")]
+    public static partial void CertificateRefused(ILogger log, string purpose, string path, string why);
+
+    [LoggerMessage(2704, LogLevel.Warning, "The certificate for {Purpose} in {Path} is likely to be refused. It {Fault}")]
+    public static partial void CertificateFaulty(ILogger log, string purpose, string path, string fault);
+}

@@ -1,0 +1,38 @@
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftStore.Cluster.Tls;
+
+/// <summary>A certificate with its key and chain, and the authorities whose certificates are accepted from the other side.</summary>
+/// <param name="Certificate">What this side presents.</param>
+/// <param name="Authorities">Whom it trusts; null if it does not ask for certificates.</param>
+internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X509Certificate2Collection? Authorities)
+{
+    /// <summary>When the certificate stops being valid.</summary>
+    public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
+
+    /// <summary>Reads them from the text of PEM files.</summary>
+    /// <exception cref="CryptographicException">A text holds no certificate or no key, or the key belongs to another certificate.</exception>
+    public static TlsCredentials Read(string certificate, string key, string? authorities)
+    {
+        X509Certificate2Collection chain = [];
+        chain.ImportFromPem(certificate);
+        X509Certificate2 own = X509Certificate2.CreateFromPem(certificate, key);
+        X509Certificate2Collection? trusted = null;
+        if (authorities is not null)
+        {
+            trusted = [];
+            trusted.ImportFromPem(authorities);
+            if (trusted.Count == 0)
+            {
+                throw new CryptographicException("the file with the authorities holds no certificate");
+            }
+        }
+
+        return new TlsCredentials(SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true), trusted);
+    }
+
+    /// <summary>Accepts only certificates that one of the authorities has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
+    public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
+}

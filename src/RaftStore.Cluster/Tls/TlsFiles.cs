@@ -1,0 +1,133 @@
+using System.Security.Cryptography;
+using RaftStore.Cluster.Settings;
+
+namespace RaftStore.Cluster.Tls;
+
+/// <summary>Reads certificates from files, and again whenever these change. A bad new file is reported, and the old certificates stay in use.</summary>
+internal sealed class TlsFiles : IDisposable
+{
+    /// <summary>How often the files are read. They are a few kilobytes, and time stamps cannot be trusted where files are links.</summary>
+    private static readonly TimeSpan LookPeriod = TimeSpan.FromSeconds(2);
+
+    /// <summary>From this time before a certificate expires, the log says so once a day.</summary>
+    private static readonly TimeSpan Notice = TimeSpan.FromDays(30);
+
+    private readonly Lock _looking = new();
+    private readonly TlsPaths _paths;
+    private readonly Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> _findFaults;
+    private readonly ILogger _log;
+    private readonly Timer _timer;
+    private (string, string, string?) _seen;
+    private DateTime _warned;
+    private DateTime _retryAt = DateTime.MaxValue;
+    private TlsCredentials _current;
+
+    /// <summary>Reads the files.</summary>
+    /// <param name="paths">The files.</param>
+    /// <param name="purpose">Who is served with them, for messages.</param>
+    /// <param name="findFaults">Given new credentials and those in use, says why the other side would refuse the new ones.</param>
+    /// <param name="log">Where to log.</param>
+    /// <exception cref="SettingsException">A file cannot be read, or does not hold what it should.</exception>
+    public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, ILogger log)
+    {
+        _findFaults = findFaults;
+        _paths = paths;
+        Purpose = purpose;
+        _log = log;
+        try
+        {
+            _seen = ReadText();
+            _current = TlsCredentials.Read(_seen.Item1, _seen.Item2, _seen.Item3);
+        }
+        catch (Exception e) when (IsBadFile(e))
+        {
+            throw new SettingsException($"The certificate for {purpose} cannot be used: {Describe(e)} Check {_paths.Certificate} and {_paths.Key}.");
+        }
+
+        Trust.Replace(_current.Authorities);
+        SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
+        foreach (string fault in findFaults(_current, null))
+        {
+            SecurityLog.CertificateFaulty(_log, Purpose, _paths.Certificate, fault);
+        }
+
+        _timer = new Timer(_ => Look(), state: null, LookPeriod, LookPeriod);
+    }
+
+    /// <summary>Who is served with them.</summary>
+    public string Purpose { get; }
+
+    /// <summary>The certificates in use. Ask again for every connection.</summary>
+    public TlsCredentials Current => Volatile.Read(ref _current);
+
+    /// <summary>Ends the connections of an authority that was removed.</summary>
+    public AuthorityTrust Trust { get; } = new(grace: 2 * LookPeriod);
+
+    /// <inheritdoc/>
+    public void Dispose() => _timer.Dispose();
+
+    /// <summary>Takes up changed files.</summary>
+    internal void Look()
+    {
+        using Lock.Scope scope = _looking.EnterScope();
+        try
+        {
+            WarnBeforeTheEnd();
+            (string, string, string?) now = ReadText();
+            if (now == _seen && DateTime.UtcNow < _retryAt)
+            {
+                return;
+            }
+
+            (_seen, _retryAt) = (now, DateTime.MaxValue);
+            TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
+            CheckDates(next);
+
+            // A fault that both have may be none here, such as a host name that no client uses.
+            if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
+            {
+                throw new CryptographicException($"It {fault}");
+            }
+
+            Trust.Replace(next.Authorities);
+            Volatile.Write(ref _current, next);
+            SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
+        }
+        catch (Exception e) when (IsBadFile(e))
+        {
+            SecurityLog.CertificateRefused(_log, Purpose, _paths.Certificate, Describe(e));
+        }
+    }
+
+    private void CheckDates(TlsCredentials next)
+    {
+        DateTime notBefore = next.Certificate.TargetCertificate.NotBefore.ToUniversalTime();
+        if (notBefore > DateTime.UtcNow)
+        {
+            _retryAt = notBefore;
+            throw new CryptographicException($"It is not valid until {notBefore:u}, and will be used from then on");
+        }
+
+        if (next.NotAfter < DateTime.UtcNow && next.NotAfter < Current.NotAfter)
+        {
+            throw new CryptographicException($"It expired at {next.NotAfter:u}");
+        }
+    }
+
+    private void WarnBeforeTheEnd()
+    {
+        DateTime now = DateTime.UtcNow;
+        if (Current.NotAfter - now < Notice && now - _warned > TimeSpan.FromDays(1))
+        {
+            _warned = now;
+            SecurityLog.CertificateExpires(_log, Purpose, Current.NotAfter, _paths.Certificate);
+        }
+    }
+
+    private static bool IsBadFile(Exception e) => e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
+
+    private static string Describe(Exception e) => e.Message.TrimEnd('.') + ".";
+
+    private (string, string, string?) ReadText() => (File.ReadAllText(_paths.Certificate), File.ReadAllText(_paths.Key),
+        _paths.Authorities is null ? null : File.ReadAllText(_paths.Authorities));
+}

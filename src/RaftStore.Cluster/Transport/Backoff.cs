@@ -1,0 +1,34 @@
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>How long to wait before reconnecting. The wait doubles from a minimum to a maximum, and each one is shortened at random by up to a half, so
+/// that the nodes of a cluster do not connect in step.</summary>
+internal sealed class Backoff
+{
+    private readonly int _minMs;
+    private readonly int _maxMs;
+    private readonly Func<double> _draw;
+    private int _nextMs;
+
+    /// <summary>Starts with the shortest wait.</summary>
+    /// <param name="minMs">The shortest wait, in milliseconds.</param>
+    /// <param name="maxMs">The longest wait, in milliseconds.</param>
+    /// <param name="draw">Returns random numbers from 0 to below 1.</param>
+    public Backoff(int minMs, int maxMs, Func<double> draw)
+    {
+        _minMs = minMs;
+        _maxMs = maxMs;
+        _draw = draw;
+        _nextMs = minMs;
+    }
+
+    /// <summary>Returns the next wait, in milliseconds.</summary>
+    public int Next()
+    {
+        int delayMs = _nextMs;
+        _nextMs = (int)Math.Min(_maxMs, _nextMs * 2L);
+        return delayMs - (int)(delayMs / 2 * _draw());
+    }
+
+    /// <summary>Starts again with the shortest wait, after a connection that worked.</summary>
+    public void Reset() => _nextMs = _minMs;
+}

@@ -1,0 +1,159 @@
+using RaftStore.Node;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Splits the bytes of one connection into frames. The receiver may keep a frame's memory, so a chunk that frames were cut from is never
+/// reused; a new one replaces it. One thread.</summary>
+/// <remarks>Four zero bytes in place of a frame are a keep-alive. Memory grows with the bytes that have arrived, not with the announced length:
+/// announcing a long frame costs a sender only four bytes.</remarks>
+internal sealed class FrameSplitter : IDisposable
+{
+    /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
+    public const int ChunkBytes = 64 << 10;
+
+    /// <summary>A longer frame gets its own memory and is received straight into it.</summary>
+    public const int MaxSharedFrameBytes = 16 << 10;
+
+    /// <summary>The first memory that a long frame gets. Ordinary frames fit: 256 KiB of entries, and a header. For a longer one it doubles whenever it is
+    /// full, and the bytes are copied.</summary>
+    public const int MaxFirstBytes = 272 << 10;
+
+    /// <summary>With less room than this the chunk is replaced, because each receive costs a system call.</summary>
+    private const int MinRoomBytes = 8 << 10;
+
+    private readonly Func<ReadOnlyMemory<byte>, string?> _deliver;
+    private readonly int _maxLengthBytes;
+    private readonly FrameMemoryLimit? _room;
+    private byte[] _chunk = GC.AllocateUninitializedArray<byte>(ChunkBytes);
+    private int _start;
+    private int _end;
+    private byte[]? _own;
+    private int _ownFilled;
+    private int _ownLength;
+    private long _taken;
+
+    /// <summary>Passes every complete frame to <paramref name="deliver"/>, which returns what is wrong with it, or null.</summary>
+    /// <param name="deliver">Receives a frame.</param>
+    /// <param name="maxLengthBytes">The longest frame accepted.</param>
+    /// <param name="room">A limit for long frames, shared with other connections; null for no such limit.</param>
+    public FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver, int maxLengthBytes = PeerFrames.MaxLengthBytes, FrameMemoryLimit? room = null)
+    {
+        _deliver = deliver;
+        _maxLengthBytes = maxLengthBytes;
+        _room = room;
+    }
+
+    /// <summary>The bytes of a keep-alive.</summary>
+    public static ReadOnlyMemory<byte> KeepAlive { get; } = new byte[sizeof(int)];
+
+    /// <summary>The buffer for the next bytes of the connection; never empty.</summary>
+    public Span<byte> GetBuffer()
+    {
+        if (_own is not null)
+        {
+            return _own.AsSpan(_ownFilled);
+        }
+
+        if (_chunk.Length - _end < MinRoomBytes)
+        {
+            byte[] next = GC.AllocateUninitializedArray<byte>(ChunkBytes);
+            _chunk.AsSpan(_start, _end - _start).CopyTo(next);
+            _end -= _start;
+            _start = 0;
+            _chunk = next;
+        }
+
+        return _chunk.AsSpan(_end);
+    }
+
+    /// <summary>Accepts bytes that were put into the buffer, and delivers every frame that is now complete.</summary>
+    /// <returns>What is wrong with the bytes, in which case the connection must be closed; or null.</returns>
+    public string? Advance(int count)
+    {
+        if (_own is null)
+        {
+            _end += count;
+            return Cut();
+        }
+
+        _ownFilled += count;
+        if (_ownFilled < _own.Length)
+        {
+            return null;
+        }
+
+        if (_ownFilled < _ownLength)
+        {
+            return Grow(_own);
+        }
+
+        byte[] frame = _own;
+        _own = null;
+        GiveBack();
+        return _deliver(frame);
+    }
+
+    /// <summary>Frees the memory of an unfinished frame when the connection ends.</summary>
+    public void Dispose() => GiveBack();
+
+    private string? Grow(byte[] full)
+    {
+        int more = Math.Min(full.Length, _ownLength - full.Length);
+        if (_room?.TryTake(more) == false)
+        {
+            return "nodes that are not members here are sending too many long frames";
+        }
+
+        _taken += more;
+        _own = GC.AllocateUninitializedArray<byte>(full.Length + more);
+        full.CopyTo(_own, 0);
+        return null;
+    }
+
+    private void GiveBack()
+    {
+        _room?.GiveBack(_taken);
+        _taken = 0;
+    }
+
+    private string? Cut()
+    {
+        while (_end - _start >= sizeof(int))
+        {
+            ReadOnlyMemory<byte> bytes = _chunk.AsMemory(_start, _end - _start);
+            if (bytes.Span.StartsWith(KeepAlive.Span))
+            {
+                _start += sizeof(int);
+                continue;
+            }
+
+            int length = PeerFrames.PeekLengthBytes(bytes.Span[..sizeof(int)]);
+            if (length < PeerFrames.HeaderBytes || length > _maxLengthBytes)
+            {
+                return "the frame's length is out of range";
+            }
+
+            if (length > bytes.Length)
+            {
+                if (length > MaxSharedFrameBytes)
+                {
+                    _ownLength = length;
+                    _own = GC.AllocateUninitializedArray<byte>(Math.Min(length, MaxFirstBytes));
+                    bytes.Span.CopyTo(_own);
+                    _ownFilled = bytes.Length;
+                    _start = _end;
+                }
+
+                return null;
+            }
+
+            _start += length;
+            if (_deliver(bytes[..length]) is { } error)
+            {
+                return error;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,124 @@
+using System.Buffers.Binary;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft.Log;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Reads and writes the messages before the first frame. The other side is not trusted yet, so lengths are small and checked before anything is
+/// allocated.</summary>
+/// <remarks>
+/// Little-endian:
+/// <code>
+/// 0  u32  "RSP1" (0x31505352), to detect anything that is not a peer, such as an HTTP request 4  u32  length of the message in bytes 8  u32  CRC-32C of the
+/// message 12  the message: HandshakeRequest, HandshakeResponse or BootstrapMessage (RaftStore.Node)
+/// </code>
+/// </remarks>
+internal static class HandshakeFrames
+{
+    /// <summary>The header's length in bytes.</summary>
+    public const int HeaderBytes = 12;
+
+    /// <summary>The longest hello or welcome, in bytes; a valid one has less than a thousand.</summary>
+    public const int MaxHelloBytes = 4 << 10;
+
+    private const uint Magic = 0x31505352;
+
+    /// <summary>Encodes a hello with its header.</summary>
+    public static byte[] Encode(HandshakeRequest hello) => Encode(ProtobufMessages.Encode(hello));
+
+    /// <summary>Encodes a welcome with its header.</summary>
+    public static byte[] Encode(HandshakeResponse welcome) => Encode(ProtobufMessages.Encode(welcome));
+
+    /// <summary>Puts the header in front of a message.</summary>
+    public static byte[] Encode(ReadOnlySpan<byte> message)
+    {
+        byte[] frame = new byte[HeaderBytes + message.Length];
+        BinaryPrimitives.WriteUInt32LittleEndian(frame, Magic);
+        BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(4), (uint)message.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), Crc32C.Compute(message));
+        message.CopyTo(frame.AsSpan(HeaderBytes));
+        return frame;
+    }
+
+    /// <summary>Reads one message.</summary>
+    /// <param name="socket">The connection.</param>
+    /// <param name="maxLength">The longest message accepted, in bytes.</param>
+    /// <param name="timeoutMs">Time limit for the whole message; bytes that trickle in do not extend it.</param>
+    /// <returns>Null if the other side closed before the first byte.</returns>
+    /// <exception cref="HandshakeException">The bytes are not a message, or did not arrive in time.</exception>
+    /// <exception cref="System.Net.Sockets.SocketException">The connection broke.</exception>
+    public static byte[]? Read(PeerSocket socket, int maxLength, int timeoutMs)
+    {
+        long deadlineMs = Environment.TickCount64 + timeoutMs;
+        byte[] header = new byte[HeaderBytes];
+        if (!Fill(socket, header, deadlineMs, mayEnd: true))
+        {
+            return null;
+        }
+
+        if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Magic)
+        {
+            if (HttpRequests.IsStartOfOne(header))
+            {
+                HttpRequests.Refuse(socket, deadlineMs);
+                throw new HandshakeException("an HTTP client used the port for peers");
+            }
+
+            throw new HandshakeException("the bytes are not those of a RaftStore peer");
+        }
+
+        uint length = BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4));
+        if (length > maxLength)
+        {
+            throw new HandshakeException($"a message of {length} bytes is longer than {maxLength}");
+        }
+
+        byte[] message = new byte[length];
+        Fill(socket, message, deadlineMs, mayEnd: false);
+        return BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(8)) == Crc32C.Compute(message)
+            ? message
+            : throw new HandshakeException("a message's checksum does not match");
+    }
+
+    /// <summary>Reads a hello.</summary>
+    /// <exception cref="HandshakeException">The message is not a hello.</exception>
+    public static HandshakeRequest? ReadHello(PeerSocket socket, int timeoutMs) =>
+        Read(socket, MaxHelloBytes, timeoutMs) is { } bytes ? Parse<HandshakeRequest>(bytes) : null;
+
+    /// <summary>Reads the answer to a hello.</summary>
+    /// <exception cref="HandshakeException">The message is not an answer, or the other side closed without one.</exception>
+    public static HandshakeResponse ReadWelcome(PeerSocket socket, int timeoutMs, int maxLength = MaxHelloBytes) =>
+        Read(socket, maxLength, timeoutMs) is { } bytes
+            ? Parse<HandshakeResponse>(bytes)
+            : throw new HandshakeException("the connection was closed without an answer");
+
+    private static T Parse<T>(byte[] bytes)
+        where T : class => ProtobufMessages.TryParse<T>(bytes) ?? throw new HandshakeException("the handshake cannot be read");
+
+    private static bool Fill(PeerSocket socket, Span<byte> target, long deadlineMs, bool mayEnd)
+    {
+        bool isFirst = true;
+        while (!target.IsEmpty)
+        {
+            long leftMs = deadlineMs - Environment.TickCount64;
+            int count = leftMs > 0 ? socket.Receive(target, (int)leftMs) : -1;
+            switch (count)
+            {
+                case 0 when mayEnd && isFirst:
+                    return false;
+                case 0:
+                    throw new HandshakeException("the connection closed in the middle of a message");
+                case < 0:
+                    throw new HandshakeException("a message did not arrive in time");
+                default:
+                    target = target[count..];
+                    isFirst = false;
+                    break;
+            }
+        }
+
+        return true;
+    }
+}

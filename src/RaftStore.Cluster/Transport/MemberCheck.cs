@@ -1,0 +1,83 @@
+using System.Net.Sockets;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Checks that a certificate belongs to a member. This node's own list is not enough for that: the leader may have joined while this node was away.
+/// So it also asks the members that it knows for their lists. Any thread may use it; it blocks.</summary>
+internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
+{
+    /// <summary>Room for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
+    public const int MaxAnswerBytes = 4 << 20;
+
+    private readonly Lock _asking = new();
+    private volatile Configuration[] _heard = [];
+    private long _nextRoundMs;
+
+    /// <summary>The sender of a hello as this node's own lists have it; null if they have no member with that id and name.</summary>
+    public Member? FindKnown(HandshakeRequest hello) => Find(hello, transport.Members) ?? Find(hello, transport.Newest);
+
+    /// <summary>Whether a sender that this node does not know may speak as a member. Without TLS it may, because it could as well use a known name.</summary>
+    public bool Admits(PeerSocket socket, HandshakeRequest hello)
+    {
+        if (sockets.Credentials is null || sockets.TrustedNames.Any(socket.HasName))
+        {
+            return true;
+        }
+
+        // One round serves all that wait, so strangers can neither multiply the questions nor keep a member out.
+        if (_asking.TryEnter(limits.ConnectTimeoutMs))
+        {
+            try
+            {
+                AskAllIfDue();
+            }
+            finally
+            {
+                _asking.Exit();
+            }
+        }
+
+        Configuration[] lists = _heard;
+        return !lists.Any(list => list.WasRemoved(new NodeId(hello.SenderId)))
+            && lists.Any(list => Find(hello, list) is { } member && socket.IsOf(member.Name, member.PeerAddress));
+    }
+
+    private static Member? Find(HandshakeRequest hello, Configuration list) =>
+        list.Find(new NodeId(hello.SenderId)) is { } member && member.Name == hello.SenderName ? member : null;
+
+    private void AskAllIfDue()
+    {
+        if (Environment.TickCount64 >= _nextRoundMs)
+        {
+            IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
+            _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
+
+            // The answers must last until a member that gave up waiting has dialled again.
+            _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
+        }
+    }
+
+    /// <returns>Null if that member does not answer there.</returns>
+    private Configuration? Ask(Member member, string address)
+    {
+        PeerIdentity self = transport.Self;
+        HandshakeRequest question = HandshakeRules.CreateRequest(self, member, default) with { Channel = HandshakeChannel.Probe };
+        try
+        {
+            using PeerSocket socket = sockets.Connect(address, limits.ConnectTimeoutMs);
+            socket.CheckIsOf(member.Name, member.PeerAddress);
+            socket.SendAll(HandshakeFrames.Encode(question), limits.ConnectTimeoutMs);
+            HandshakeResponse answer = HandshakeFrames.ReadWelcome(socket, limits.ConnectTimeoutMs, MaxAnswerBytes);
+            HandshakeRules.CheckResponse(answer, question);
+            return ConfigurationCodec.TryDecode(answer.Members);
+        }
+        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,349 @@
+using System.Net.Sockets;
+using RaftStore.Node;
+using RaftStore.Node.Handshakes;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>One channel to one peer. Its own thread connects, shakes hands, sends queued frames, and reconnects when the connection is lost.
+/// <see cref="Send"/> never blocks.</summary>
+/// <remarks>
+/// If nothing is queued, the caller's thread sends a short frame itself, as far as the kernel accepts it without blocking. This saves waking a thread for a
+/// single request. Everything else is queued, and the thread sends it in batches. Measured on two cores, a round trip of 300 bytes over loopback costs 18–23
+/// µs of processor time this way, and 38–43 µs through the queue.
+/// </remarks>
+internal sealed class OutgoingConnection : IDisposable
+{
+    private readonly Lock _gate = new();
+    private readonly AutoResetEvent _wake = new(initialState: false);
+    private readonly SendQueue _queue;
+    private readonly List<ArraySegment<byte>> _directPieces = new(PeerSocket.MaxGather);
+    private readonly List<ArraySegment<byte>> _pieces = new(PeerSocket.MaxGather);
+    private readonly Member _peer;
+    private readonly PeerChannel _channel;
+    private readonly Func<IReadOnlyList<string>> _addresses;
+    private readonly Func<NodeId, string> _standingOf;
+    private readonly PeerDialer _dialer;
+    private readonly PeerLimits _limits;
+    private readonly PeerMeter _meter;
+    private readonly PeerEvents _events;
+    private readonly ILogger _log;
+    private readonly Thread _thread;
+
+    // Under _gate. Set from the handshake until the connection is closed.
+    private PeerSocket? _socket;
+    private bool _isSending;
+    private bool _isBroken;
+    private bool _isStopped;
+    private bool _mayBeOver;
+
+    /// <summary>Makes the channel; does not connect yet.</summary>
+    /// <param name="self">This node.</param>
+    /// <param name="peer">The member to reach.</param>
+    /// <param name="channel">The channel.</param>
+    /// <param name="addresses">Addresses to try, the most likely first; at least one. Called before every attempt.</param>
+    /// <param name="standingOf">What a log line adds after a node's id.</param>
+    /// <param name="setting">What all channels of the node share.</param>
+    public OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> addresses,
+        Func<NodeId, string> standingOf, OutgoingSetting setting)
+    {
+        _dialer = new PeerDialer(self, peer, channel, standingOf, setting);
+        _peer = peer;
+        _channel = channel;
+        _addresses = addresses;
+        _standingOf = standingOf;
+        _limits = setting.Limits;
+        _meter = setting.Sockets.Meter;
+        _events = setting.Events;
+        _log = setting.Log;
+        _queue = new SendQueue(PeerLimits.MaxQueueBytes(channel));
+        _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
+    }
+
+    /// <summary>Starts connecting.</summary>
+    public void Start() => _thread.Start();
+
+    /// <summary>Sends or queues a frame. Never blocks.</summary>
+    /// <returns>False if it was dropped.</returns>
+    public bool Send(PeerFrame frame)
+    {
+        lock (_gate)
+        {
+            if (_socket is null || _isBroken || !_queue.TryAdd(frame))
+            {
+                _meter.CountFramesDropped(1);
+                return false;
+            }
+
+            bool isAlone = _queue.Count == 1 && !_isSending && frame.LengthBytes <= _limits.MaxDirectBytes;
+            if (isAlone)
+            {
+                _queue.Gather(_directPieces);
+                _queue.Advance(_socket.TrySend(_directPieces, out _isBroken));
+                if (_queue.Count == 0 && !_isBroken)
+                {
+                    return true;
+                }
+            }
+
+            if (_isSending)
+            {
+                return true;
+            }
+
+            _isSending = true;
+        }
+
+        _wake.Set();
+        return true;
+    }
+
+    /// <summary>The peer is known to be alive. Connects at once instead of waiting, and checks whether the current connection still leads to the running
+    /// process.</summary>
+    public void Probe()
+    {
+        lock (_gate)
+        {
+            _mayBeOver = true;
+        }
+
+        _wake.Set();
+    }
+
+    /// <summary>Ends the connection and the thread.</summary>
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isStopped = true;
+            _socket?.Dispose();
+        }
+
+        _wake.Set();
+    }
+
+    /// <summary>Waits until the thread has ended after <see cref="Dispose"/>.</summary>
+    public void Join(TimeSpan limit)
+    {
+        if (_thread.IsAlive && _thread.Join(limit))
+        {
+            _wake.Dispose();
+        }
+    }
+
+    private bool IsStopped
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _isStopped;
+            }
+        }
+    }
+
+    private void Run()
+    {
+        Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, Random.Shared.NextDouble);
+        int attempt = 0;
+        while (!IsStopped)
+        {
+            IReadOnlyList<string> addresses = _addresses();
+            string address = addresses[attempt++ % addresses.Count];
+            if (TryConnect(address) is not { } socket)
+            {
+                WaitToRedial(delay.Next());
+                continue;
+            }
+
+            PeerLog.Connected(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), _channel, socket.Remote);
+            _events.Connected(_peer.Id, _channel);
+            long connectedMs = Environment.TickCount64;
+            string why = SendUntilLost(ref socket, address);
+            if (Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
+            {
+                delay.Reset();
+            }
+
+            // Start with the address that answered last time.
+            attempt--;
+            GiveUp(socket, why);
+            WaitToRedial(delay.Next());
+        }
+    }
+
+    private PeerSocket? TryConnect(string address)
+    {
+        PeerSocket? socket = _dialer.TryDial(address);
+        lock (_gate)
+        {
+            if (socket is null || _isStopped)
+            {
+                socket?.Dispose();
+                return null;
+            }
+
+            _socket = socket;
+            _isBroken = false;
+            _mayBeOver = false;
+            _isSending = false;
+            return socket;
+        }
+    }
+
+    /// <summary>Replaces the connection without losing a frame, so that the authority of the old certificates can be removed. New frames wait in the queue
+    /// until the peer has read the old connection to its end.</summary>
+    /// <returns>Why the connection ended, or null.</returns>
+    private string? Renew(ref PeerSocket socket, string address)
+    {
+        lock (_gate)
+        {
+            _isSending = true;
+            _queue.TryAdd(new PeerFrame(FrameSplitter.KeepAlive, []));
+            _queue.Gather(_pieces);
+        }
+
+        if (Drain(socket, staysSending: true) is not null || !socket.TryFinish(_limits.StallTimeoutMs) || TryConnect(address) is not { } next)
+        {
+            return "it could not be opened again with the new certificates";
+        }
+
+        socket.Dispose();
+        socket = next;
+        _wake.Set();
+        return null;
+    }
+
+    /// <summary>Sends until the connection ends.</summary>
+    /// <returns>Why it ended.</returns>
+    private string SendUntilLost(ref PeerSocket socket, string address)
+    {
+        while (true)
+        {
+            bool wasWoken = _wake.WaitOne(_limits.KeepAliveMs);
+            lock (_gate)
+            {
+                bool mustLook = _mayBeOver || !wasWoken;
+                _mayBeOver = false;
+                if (_isStopped)
+                {
+                    return "this node is stopping";
+                }
+
+                if (_isBroken || (mustLook && socket.IsOverForSender()))
+                {
+                    return "the other side closed it";
+                }
+
+                if (!wasWoken && _queue.Count == 0)
+                {
+                    _queue.TryAdd(new PeerFrame(FrameSplitter.KeepAlive, []));
+                }
+
+                _isSending = _queue.Count > 0;
+                _queue.Gather(_pieces);
+            }
+
+            if (_pieces.Count > 0 && Drain(socket) is { } why)
+            {
+                return why;
+            }
+
+            if (_dialer.HasNewCertificates(address) && Renew(ref socket, address) is { } failure)
+            {
+                return failure;
+            }
+        }
+    }
+
+    /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
+    /// <param name="staysSending">True to keep other threads from sending afterwards, too.</param>
+    /// <returns>Why the connection ended, or null.</returns>
+    private string? Drain(PeerSocket socket, bool staysSending = false)
+    {
+        while (true)
+        {
+            int sent = socket.TrySend(_pieces, out bool broke);
+            if (broke)
+            {
+                return "sending failed";
+            }
+
+            try
+            {
+                if (sent == 0 && !socket.WaitWritable(_limits.StallTimeoutMs))
+                {
+                    return $"the other side read nothing for {_limits.StallTimeoutMs} ms";
+                }
+            }
+            catch (Exception e) when (e is SocketException or ObjectDisposedException)
+            {
+                return "sending failed";
+            }
+
+            lock (_gate)
+            {
+                _queue.Advance(sent);
+                if (_isStopped)
+                {
+                    return "this node is stopping";
+                }
+
+                if (_queue.Count == 0)
+                {
+                    _isSending = staysSending;
+                    return null;
+                }
+
+                _queue.Gather(_pieces);
+            }
+        }
+    }
+
+    private void GiveUp(PeerSocket socket, string why)
+    {
+        socket.Dispose();
+        int dropped;
+        bool isStopped;
+        lock (_gate)
+        {
+            _socket = null;
+            dropped = _queue.Clear();
+            isStopped = _isStopped;
+        }
+
+        _meter.CountFramesDropped(dropped);
+        if (!isStopped)
+        {
+            PeerLog.Lost(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), _channel, why, dropped);
+            _events.Lost(_peer.Id, _channel);
+        }
+    }
+
+    /// <summary>Waits before reconnecting. News that the peer is alive ends the wait, but not before the minimum: two nodes that close each other's
+    /// connections would otherwise reconnect as fast as they can.</summary>
+    private void WaitToRedial(int delayMs)
+    {
+        long startMs = Environment.TickCount64;
+        while (true)
+        {
+            int waitedMs = (int)(Environment.TickCount64 - startMs);
+            lock (_gate)
+            {
+                bool mayDial = waitedMs >= delayMs || (_mayBeOver && waitedMs >= _limits.RedialMinMs);
+                if (mayDial || _isStopped)
+                {
+                    _mayBeOver = false;
+                    return;
+                }
+            }
+
+            int untilMs = waitedMs < _limits.RedialMinMs ? Math.Min(_limits.RedialMinMs, delayMs) : delayMs;
+            _wake.WaitOne(untilMs - waitedMs);
+        }
+    }
+}
+
+/// <summary>What a node's outgoing connections share.</summary>
+internal sealed record OutgoingSetting(PeerLimits Limits, PeerSockets Sockets, PeerEvents Events, Action<NodeId, string> LearnClientAddress, ILogger Log);

@@ -1,0 +1,36 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>A host and a port: <c>name:7501</c>, <c>10.0.0.1:7501</c>, <c>[::1]:7501</c>.</summary>
+internal readonly record struct PeerAddress(string Host, int Port)
+{
+    /// <summary>Parses an address.</summary>
+    /// <exception cref="FormatException">There is no host, or no port from 0 to 65535.</exception>
+    public static PeerAddress Parse(string text)
+    {
+        int colon = text.LastIndexOf(':');
+        if (colon <= 0 || !int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out int port) || port > IPEndPoint.MaxPort)
+        {
+            throw new FormatException($"'{text}' is not HOST:PORT");
+        }
+
+        string host = text[..colon];
+        return new PeerAddress(host.StartsWith('[') && host.EndsWith(']') ? host[1..^1] : host, port);
+    }
+
+    /// <summary>All its IP addresses, at least one, IPv4 first. For a name this asks DNS, and blocks.</summary>
+    /// <exception cref="SocketException">The name is unknown.</exception>
+    public IPEndPoint[] Resolve()
+    {
+        int port = Port;
+        IPAddress[] found = IPAddress.TryParse(Host, out IPAddress? literal) ? [literal] : Dns.GetHostAddresses(Host);
+        return found.Length == 0 ? throw new SocketException((int)SocketError.HostNotFound)
+            : [.. found.Distinct().OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork).Select(address => new IPEndPoint(address, port))];
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() => Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]:{Port}" : $"{Host}:{Port}";
+}

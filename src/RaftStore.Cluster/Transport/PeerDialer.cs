@@ -1,0 +1,89 @@
+using System.Net.Sockets;
+using RaftStore.Cluster.Tls;
+using RaftStore.Node;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Opens the connections of one channel to one peer, and logs why it cannot. It blocks. One thread.</summary>
+/// <param name="standingOf">What a log line adds after a node's id.</param>
+internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> standingOf, OutgoingSetting setting)
+{
+    /// <summary>The peer may get the new authority later than this node.</summary>
+    private const int TrialPauseMs = 5000;
+
+    private TlsCredentials? _credentials;
+    private long _nextTrialMs;
+    private string? _lastTrouble;
+
+    /// <summary>Connects and shakes hands.</summary>
+    /// <returns>Null if that failed.</returns>
+    public PeerSocket? TryDial(string address)
+    {
+        _credentials = setting.Sockets.Credentials;
+        return TryGreet(address, HandshakeRules.CreateRequest(self, peer, channel));
+    }
+
+    /// <summary>True if this node's certificates have changed since it dialled, and the peer accepts the new ones.</summary>
+    public bool HasNewCertificates(string address)
+    {
+        if (ReferenceEquals(_credentials, setting.Sockets.Credentials) || Environment.TickCount64 < _nextTrialMs)
+        {
+            return false;
+        }
+
+        using PeerSocket? trial = TryGreet(address, HandshakeRules.CreateRequest(self, peer, channel) with { Channel = HandshakeChannel.Probe });
+        _nextTrialMs = trial is null ? Environment.TickCount64 + TrialPauseMs : 0;
+        return trial is not null;
+    }
+
+    private PeerSocket? TryGreet(string address, HandshakeRequest hello)
+    {
+        PeerSocket? socket = null;
+        try
+        {
+            socket = setting.Sockets.Connect(address, setting.Limits.ConnectTimeoutMs);
+            socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
+            socket.SendAll(HandshakeFrames.Encode(hello), setting.Limits.HandshakeTimeoutMs);
+            HandshakeResponse welcome = HandshakeFrames.ReadWelcome(socket, setting.Limits.HandshakeTimeoutMs,
+                hello.Channel == HandshakeChannel.Probe ? MemberCheck.MaxAnswerBytes : HandshakeFrames.MaxHelloBytes);
+            HandshakeRules.CheckResponse(welcome, hello);
+            setting.LearnClientAddress(peer.Id, welcome.ClientAddress);
+            _lastTrouble = null;
+            return socket;
+        }
+        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        {
+            socket?.Dispose();
+            RecordError(hello.Channel == HandshakeChannel.Probe ? $"{address} with the new certificates (the old connection stays)" : address, e);
+            if (e is HandshakeException { Refusal: HandshakeRefusal.Removed })
+            {
+                setting.Events.Removed(e.Message);
+            }
+
+            return null;
+        }
+    }
+
+    private void RecordError(string address, Exception e)
+    {
+        if (_lastTrouble == e.Message)
+        {
+            return;
+        }
+
+        // Log this for one channel only, and not at all if the peer is still forming.
+        _lastTrouble = e.Message;
+        if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HandshakeRefusal.Forming })
+        {
+            PeerLog.NotYetConnected(setting.Log, peer.Name, peer.Id, standingOf(peer.Id), channel, address, e.Message);
+        }
+        else
+        {
+            PeerLog.DialFailed(setting.Log, peer.Name, peer.Id, standingOf(peer.Id), address, e.Message);
+        }
+    }
+}

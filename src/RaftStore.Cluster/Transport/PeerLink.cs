@@ -1,0 +1,36 @@
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>All connections with one other node, by channel and direction. Written under the transport's lock.</summary>
+internal sealed class PeerLink(Member peer, bool isGuest, OutgoingConnection[] outgoing)
+{
+    /// <summary>The node, as described by the configuration, or by its handshake if it is a guest.</summary>
+    public Member Peer { get; } = peer;
+
+    /// <summary>True if this node does not know it as a member. It may have been added by entries that this node does not have yet.</summary>
+    public bool IsGuest { get; } = isGuest;
+
+    /// <summary>The connections that this node opened, by channel.</summary>
+    public OutgoingConnection[] Outgoing { get; } = outgoing;
+
+    /// <summary>The connections that the other node opened, by channel.</summary>
+    public PeerSocket?[] Incoming { get; init; } = new PeerSocket?[outgoing.Length];
+
+    /// <summary>When it stopped being a member, as <see cref="Environment.TickCount64"/>; -1 while it is one.</summary>
+    public long LeftMs { get; set; } = -1;
+
+    /// <summary>Closes every connection.</summary>
+    public void Close()
+    {
+        foreach (PeerSocket? socket in Incoming)
+        {
+            socket?.Dispose();
+        }
+
+        foreach (OutgoingConnection connection in Outgoing)
+        {
+            connection.Dispose();
+        }
+    }
+}

@@ -1,0 +1,197 @@
+using System.Net.Sockets;
+using RaftStore.Node.Handshakes;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Listens on the peer port. Each connection gets its own thread, for the handshake and everything after it.</summary>
+/// <remarks><see cref="PeerLimits.MaxHandshakes"/> limits how many connections may be in their handshake at once. Later, <see cref="PeerAcceptor"/> keeps
+/// one connection for each member and channel.</remarks>
+internal sealed class PeerListener : IDisposable
+{
+    /// <summary>Connections that the kernel queues until they are accepted.</summary>
+    private const int Backlog = 64;
+
+    /// <summary>How long to wait after accepting failed (for example for lack of file descriptors), in milliseconds.</summary>
+    private const int RetryMs = 100;
+
+    private readonly Lock _gate = new();
+    private readonly ManualResetEvent _stopped = new(initialState: false);
+    private readonly HashSet<PeerSocket> _accepted = [];
+
+    /// <summary>Those in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
+    private readonly List<PeerSocket> _handshaking = [];
+    private readonly Socket _socket;
+    private readonly PeerAcceptor _reception;
+    private readonly PeerLimits _limits;
+    private readonly PeerSockets _sockets;
+    private readonly ILogger _log;
+    private readonly Action<Exception> _onFatal;
+    private readonly Thread _thread;
+
+    /// <summary>Binds the port. Connections wait until <see cref="Start"/>.</summary>
+    /// <param name="address">host:port.</param>
+    /// <param name="reception">Serves the connections.</param>
+    /// <param name="limits">Limits and times.</param>
+    /// <param name="sockets">Encrypts connections.</param>
+    /// <param name="log">Where to log.</param>
+    /// <param name="onFatal">Called from any thread if the node has failed.</param>
+    /// <exception cref="IOException">The address cannot be bound.</exception>
+    public PeerListener(string address, PeerAcceptor reception, PeerLimits limits, PeerSockets sockets, ILogger log, Action<Exception> onFatal)
+    {
+        _reception = reception;
+        _limits = limits;
+        _sockets = sockets;
+        _log = log;
+        _onFatal = onFatal;
+        _socket = Bind(address);
+        _thread = new Thread(Accept, maxStackSize: 256 << 10) { IsBackground = true, Name = "peer listener" };
+    }
+
+    /// <summary>The bound port; differs from the requested one if that was 0.</summary>
+    public int Port => ((System.Net.IPEndPoint)_socket.LocalEndPoint!).Port;
+
+    /// <summary>Starts accepting connections.</summary>
+    public void Start()
+    {
+        PeerLog.Listening(_log, _socket.LocalEndPoint!.ToString()!);
+        _thread.Start();
+    }
+
+    /// <summary>Closes the port and every connection accepted on it.</summary>
+    public void Dispose()
+    {
+        _stopped.Set();
+        _socket.Dispose();
+        lock (_gate)
+        {
+            foreach (PeerSocket socket in _accepted)
+            {
+                socket.Dispose();
+            }
+        }
+    }
+
+    private static Socket Bind(string address)
+    {
+        Socket? socket = null;
+        try
+        {
+            System.Net.IPEndPoint endPoint = PeerAddress.Parse(address).Resolve()[0];
+            socket = new Socket(endPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            if (endPoint.Address.Equals(System.Net.IPAddress.IPv6Any))
+            {
+                socket.DualMode = true;
+            }
+
+            socket.Bind(endPoint);
+            socket.Listen(Backlog);
+            return socket;
+        }
+        catch (Exception e) when (e is SocketException or FormatException)
+        {
+            socket?.Dispose();
+            string remedy = e is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse }
+                ? "Stop the program that uses it, or choose another address with --peer-listen."
+                : "Choose an address of this machine with --peer-listen.";
+            throw new IOException($"Cannot listen for peers on {address}: {e.Message}. {remedy}", e);
+        }
+    }
+
+    private void Accept()
+    {
+        while (!_stopped.WaitOne(0))
+        {
+            try
+            {
+                Take(_socket.Accept());
+            }
+            catch (ObjectDisposedException)
+            {
+                return;
+            }
+            catch (SocketException e)
+            {
+                if (_stopped.WaitOne(0))
+                {
+                    return;
+                }
+
+                PeerLog.AcceptFailed(_log, e.Message);
+                _stopped.WaitOne(RetryMs);
+            }
+        }
+    }
+
+    private void Take(Socket accepted)
+    {
+        PeerSocket socket = new(accepted, _sockets.Meter);
+        PeerSocket? oldest = null;
+        lock (_gate)
+        {
+            if (_handshaking.Count == PeerLimits.MaxHandshakes)
+            {
+                oldest = _handshaking[0];
+                _handshaking.RemoveAt(0);
+            }
+
+            _accepted.Add(socket);
+            _handshaking.Add(socket);
+        }
+
+        if (oldest is not null)
+        {
+            oldest.Dispose();
+            _reception.NoteRefusal(oldest.Remote, $"it was the oldest of {PeerLimits.MaxHandshakes} connections with an unfinished handshake");
+        }
+
+        Thread thread = new(() => Serve(socket), maxStackSize: 256 << 10) { IsBackground = true, Name = $"from {socket.Remote}" };
+        thread.Start();
+    }
+
+    private void Serve(PeerSocket socket)
+    {
+        try
+        {
+            if (!_stopped.WaitOne(0))
+            {
+                long deadlineMs = Environment.TickCount64 + _limits.HelloTimeoutMs;
+                _sockets.Encrypt(socket, isServer: true, _limits.HelloTimeoutMs);
+                _reception.Serve(socket, (int)(deadlineMs - Environment.TickCount64), () => EndHandshake(socket));
+            }
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The other side has closed the connection, or this node has.
+        }
+        catch (HandshakeException e)
+        {
+            _reception.NoteRefusal(socket.Remote, e.Message);
+        }
+        catch (OutOfMemoryException e)
+        {
+            // The frame is committed, and this node cannot process it. The peer would reconnect and send it again forever.
+            _onFatal(e);
+        }
+        catch (Exception e)
+        {
+            PeerLog.ServingFailed(_log, socket.Remote, e);
+        }
+        finally
+        {
+            socket.Dispose();
+            EndHandshake(socket);
+            lock (_gate)
+            {
+                _accepted.Remove(socket);
+            }
+        }
+    }
+
+    private void EndHandshake(PeerSocket socket)
+    {
+        lock (_gate)
+        {
+            _handshaking.Remove(socket);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+using System.Net.Sockets;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>The result of asking who is at an address.</summary>
+/// <param name="Node">The node that answered; null if there is none that this version understands.</param>
+/// <param name="Trouble">Why <paramref name="Node"/> is null; otherwise empty.</param>
+internal readonly record struct PeerProbe(PeerInfo? Node, string Trouble)
+{
+    /// <summary>Asks. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
+    public static async Task<PeerProbe> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
+    {
+        // It blocks, so it gets its own thread: the pool has requests to answer.
+        Task<PeerProbe> asking = Task.Factory.StartNew(() => Ask(asker, address, timeoutMs, sockets), CancellationToken.None,
+            TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        try
+        {
+            return await asking.WaitAsync(TimeSpan.FromMilliseconds(timeoutMs + 200));
+        }
+        catch (TimeoutException)
+        {
+            return new PeerProbe(null, $"no answer within {timeoutMs} ms");
+        }
+    }
+
+    /// <summary>Asks; it blocks.</summary>
+    public static PeerProbe Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
+    {
+        try
+        {
+            return new PeerProbe(PeerInquiry.Ask(asker, address, timeoutMs, sockets), "");
+        }
+        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        {
+            return new PeerProbe(null, e.Message);
+        }
+    }
+}

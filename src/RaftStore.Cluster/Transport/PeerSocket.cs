@@ -1,0 +1,314 @@
+using System.Net;
+using System.Net.Sockets;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Node.Handshakes;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>One TCP connection to a peer, encrypted after <see cref="Encrypt"/>. One thread reads, one sends, any thread may close.</summary>
+internal sealed class PeerSocket : IDisposable
+{
+    /// <summary>The most pieces in one send; up to this number the runtime allocates nothing.</summary>
+    public const int MaxGather = 16;
+
+    private readonly Socket _socket;
+    private readonly PeerMeter _meter;
+    private PeerTlsStream? _cipher;
+    private CancellationTokenRegistration _distrusting;
+
+    /// <summary>A copy of the socket's own setting: reading that is a system call.</summary>
+    private int _receiveTimeoutMs;
+    private int _isClosed;
+
+    /// <summary>Takes ownership of a socket, either accepted or made by <see cref="Connect"/>.</summary>
+    public PeerSocket(Socket socket, PeerMeter meter)
+    {
+        _socket = socket;
+        _meter = meter;
+        Remote = DescribeRemote(socket);
+
+        // Frames are batched here already and must leave at once.
+        _socket.NoDelay = true;
+        NoticeDeadPeers(_socket);
+        _meter.CountOpened();
+    }
+
+    /// <summary>The remote address, for the log.</summary>
+    public string Remote { get; }
+
+    /// <summary>True after <see cref="Dispose"/>.</summary>
+    public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
+
+    /// <summary>Connects.</summary>
+    /// <exception cref="SocketException">Nobody answered in time.</exception>
+    public static PeerSocket Connect(IPEndPoint target, int timeoutMs, PeerMeter meter)
+    {
+        Socket socket = new(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { Blocking = false };
+        try
+        {
+            BeginConnect(socket, target);
+            if (!socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite))
+            {
+                throw new SocketException((int)SocketError.TimedOut);
+            }
+
+            int error = (int)socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.Error)!;
+            if (error != 0)
+            {
+                throw new SocketException(error);
+            }
+
+            return new PeerSocket(socket, meter);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Encrypts everything from now on; it blocks. Call it before anything is sent or received.</summary>
+    /// <exception cref="HandshakeException">The certificates do not fit.</exception>
+    /// <exception cref="SocketException">The connection broke.</exception>
+    public void Encrypt(TlsFiles certificates, bool isServer, int timeoutMs)
+    {
+        _cipher = new PeerTlsStream(this, certificates, isServer, timeoutMs);
+        _distrusting = _cipher.Distrusted.Register(ShutDown);
+    }
+
+    /// <summary>Whether the other side has a certificate for that name or IP address.</summary>
+    public bool HasName(string host) => _cipher?.Remote.Names(host) == true;
+
+    /// <summary>Whether the other side's certificate names a member: by its name, or by the host of one of its addresses. Without TLS, everybody is who they
+    /// say they are.</summary>
+    public bool IsOf(string name, params string[] addresses) =>
+        _cipher is null || HasName(name) || addresses.Any(address => HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
+
+    /// <summary>Makes sure that the connection <see cref="IsOf"/> a member.</summary>
+    /// <exception cref="HandshakeException">The certificate is another one's.</exception>
+    public void CheckIsOf(string name, params string[] addresses)
+    {
+        if (!IsOf(name, addresses))
+        {
+            throw new HandshakeException($"the certificate {_cipher!.Remote.Subject} does not name {name}, nor the host of {addresses[0]}");
+        }
+    }
+
+    /// <summary>Reads what has arrived, or waits for something.</summary>
+    /// <returns>0 at the end of the stream, -1 on timeout.</returns>
+    /// <exception cref="SocketException">The connection broke.</exception>
+    public int Receive(Span<byte> target, int timeoutMs) => _cipher is { } cipher ? cipher.Receive(target, timeoutMs) : ReceivePlain(target, timeoutMs);
+
+    /// <summary>Sends a short message completely, and blocks if necessary.</summary>
+    /// <exception cref="SocketException">The connection broke, or the other side did not read in time.</exception>
+    public void SendAll(ReadOnlySpan<byte> source, int timeoutMs)
+    {
+        if (_cipher is { } cipher)
+        {
+            cipher.SendAll(source, timeoutMs);
+        }
+        else
+        {
+            SendAllPlain(source, timeoutMs);
+        }
+    }
+
+    /// <summary>Sends as much as the kernel accepts without blocking. Only for a connection made by <see cref="Connect"/>. If it does not send everything, the
+    /// next call must begin with the same bytes.</summary>
+    /// <param name="pieces">At most <see cref="MaxGather"/>.</param>
+    /// <param name="broke">True if the connection broke.</param>
+    /// <returns>The number of bytes sent.</returns>
+    public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke) =>
+        _cipher is { } cipher ? cipher.TrySend(pieces, out broke) : TrySendPlain(pieces, out broke);
+
+    /// <summary><see cref="Receive"/> for <see cref="PeerTlsStream"/>.</summary>
+    internal int ReceivePlain(Span<byte> target, int timeoutMs)
+    {
+        SocketError error;
+        int count;
+        if (_socket.Blocking)
+        {
+            if (_receiveTimeoutMs != timeoutMs)
+            {
+                _socket.ReceiveTimeout = _receiveTimeoutMs = timeoutMs;
+            }
+
+            count = _socket.Receive(target, SocketFlags.None, out error);
+        }
+        else
+        {
+            if (!_socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectRead))
+            {
+                return -1;
+            }
+
+            count = _socket.Receive(target, SocketFlags.None, out error);
+        }
+
+        if (error is SocketError.TimedOut or SocketError.WouldBlock)
+        {
+            return -1;
+        }
+
+        if (error != SocketError.Success)
+        {
+            throw new SocketException((int)error);
+        }
+
+        _meter.CountReceived(count);
+        return count;
+    }
+
+    /// <summary><see cref="SendAll"/> for <see cref="PeerTlsStream"/>.</summary>
+    internal void SendAllPlain(ReadOnlySpan<byte> source, int timeoutMs)
+    {
+        while (!source.IsEmpty)
+        {
+            if (!_socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite))
+            {
+                throw new SocketException((int)SocketError.TimedOut);
+            }
+
+            int count = _socket.Send(source, SocketFlags.None, out SocketError error);
+            if (error is not (SocketError.Success or SocketError.WouldBlock))
+            {
+                throw new SocketException((int)error);
+            }
+
+            _meter.CountSent(count);
+            source = source[count..];
+        }
+    }
+
+    /// <summary><see cref="TrySend"/> for <see cref="PeerTlsStream"/>.</summary>
+    internal int TrySendPlain(ReadOnlyMemory<byte> bytes, out bool broke)
+    {
+        try
+        {
+            int count = _socket.Send(bytes.Span, SocketFlags.None, out SocketError error);
+            broke = error is not (SocketError.Success or SocketError.WouldBlock);
+            _meter.CountSent(count);
+            return count;
+        }
+        catch (ObjectDisposedException)
+        {
+            broke = true;
+            return 0;
+        }
+    }
+
+    private int TrySendPlain(IList<ArraySegment<byte>> pieces, out bool broke)
+    {
+        try
+        {
+            int count = _socket.Send(pieces, SocketFlags.None, out SocketError error);
+            broke = error is not (SocketError.Success or SocketError.WouldBlock);
+            _meter.CountSent(count);
+            return count;
+        }
+        catch (ObjectDisposedException)
+        {
+            broke = true;
+            return 0;
+        }
+    }
+
+    /// <summary>Waits until the kernel accepts more bytes.</summary>
+    /// <returns>False on timeout.</returns>
+    /// <exception cref="SocketException">The connection broke.</exception>
+    public bool WaitWritable(int timeoutMs) => _socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite);
+
+    /// <summary>True if the other side has closed the connection, or has sent on it, which it must not.</summary>
+    public bool IsOverForSender()
+    {
+        try
+        {
+            return _socket.Poll(0, SelectMode.SelectRead);
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            return true;
+        }
+    }
+
+    /// <summary>Says that nothing more will be sent, and waits until the other side has read everything and closed its end.</summary>
+    /// <returns>False if something may be lost.</returns>
+    public bool TryFinish(int timeoutMs)
+    {
+        try
+        {
+            _socket.Shutdown(SocketShutdown.Send);
+            return ReceivePlain(stackalloc byte[1], timeoutMs) == 0;
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Closes the connection and ends every wait on it. Any thread may call it, more than once.</summary>
+    public void Dispose()
+    {
+        if (Interlocked.Exchange(ref _isClosed, 1) != 0)
+        {
+            return;
+        }
+
+        _meter.CountClosed();
+        _distrusting.Unregister();
+        ShutDown();
+        _socket.Dispose();
+        _cipher?.Dispose();
+    }
+
+    /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor does not.</summary>
+    private void ShutDown()
+    {
+        try
+        {
+            _socket.Shutdown(SocketShutdown.Both);
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The other side has already closed it.
+        }
+    }
+
+    private static void BeginConnect(Socket socket, IPEndPoint target)
+    {
+        try
+        {
+            socket.Connect(target);
+        }
+        catch (SocketException e) when (e.SocketErrorCode is SocketError.WouldBlock or SocketError.InProgress)
+        {
+            // Still connecting; the caller waits for it.
+        }
+    }
+
+    /// <summary>Makes the kernel notice within seconds, not a quarter of an hour, that the peer's machine is gone. Keep-alives make sure that there is always
+    /// unacknowledged data to notice it by.</summary>
+    private static void NoticeDeadPeers(Socket socket)
+    {
+        const int tcpLevel = 6;
+        const int tcpUserTimeout = 18;
+        const int unansweredMs = 10_000;
+        if (OperatingSystem.IsLinux())
+        {
+            socket.SetRawSocketOption(tcpLevel, tcpUserTimeout, BitConverter.GetBytes(unansweredMs));
+        }
+    }
+
+    private static string DescribeRemote(Socket socket)
+    {
+        try
+        {
+            return socket.RemoteEndPoint?.ToString() ?? "an unknown address";
+        }
+        catch (SocketException)
+        {
+            return "an unknown address";
+        }
+    }
+}

@@ -1,0 +1,201 @@
+using System.Buffers;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using RaftStore.Cluster.Tls;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Node.Handshakes;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate of an authority that the other trusts.</summary>
+/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot send a part of what it gets. So what is encrypted is held here until the kernel has
+/// taken all of it, and only then counts as sent. Until then the caller offers the same bytes again, and they are not encrypted twice.</remarks>
+internal sealed class PeerTlsStream : IDisposable
+{
+    /// <summary>How much is encrypted at a time.</summary>
+    private const int MaxPieceBytes = 64 << 10;
+
+    private readonly PeerSocket _socket;
+    private readonly SslStream _stream;
+    private readonly ArrayBufferWriter<byte> _held = new();
+    private byte[]? _piece;
+    private int _heldSent;
+    private int _encrypted;
+    private int _timeoutMs;
+
+    /// <summary>When the handshake must be over, by <see cref="Environment.TickCount64"/>; null once it is.</summary>
+    private readonly long? _handshakeEndMs;
+
+    /// <summary>Shakes hands; it blocks.</summary>
+    /// <param name="socket">The connection.</param>
+    /// <param name="certificates">This node's certificate, and whom it trusts.</param>
+    /// <param name="isServer">True for an accepted connection.</param>
+    /// <param name="timeoutMs">How long the other side may take for all of it.</param>
+    /// <exception cref="HandshakeException">One side does not accept the other's certificate, or the other side does not use TLS.</exception>
+    public PeerTlsStream(PeerSocket socket, TlsFiles certificates, bool isServer, int timeoutMs)
+    {
+        _socket = socket;
+        _timeoutMs = timeoutMs;
+        _handshakeEndMs = Environment.TickCount64 + timeoutMs;
+        string? fault = null;
+        _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, certificate, chain, _) =>
+        {
+            // Whose certificate it is gets checked later: only the peer protocol tells who the other side claims to be.
+            Distrusted = certificates.Trust.EndOf(chain);
+            fault = certificate is null ? "the other side has no certificate: start it with --peer-tls-cert"
+                : CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain)) is { } why ? $"the certificate {certificate.Subject} {why}" : null;
+            return fault is null;
+        });
+        TlsCredentials credentials = certificates.Current;
+        try
+        {
+            if (isServer)
+            {
+                _stream.AuthenticateAsServer(new SslServerAuthenticationOptions
+                {
+                    ServerCertificateContext = credentials.Certificate,
+                    ClientCertificateRequired = true,
+                    AllowTlsResume = false,
+                    CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
+                    EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+                });
+            }
+            else
+            {
+                _stream.AuthenticateAsClient(new SslClientAuthenticationOptions
+                {
+                    ClientCertificateContext = credentials.Certificate,
+                    CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
+                    EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+                });
+            }
+
+            SendHeld(timeoutMs);
+            _handshakeEndMs = null;
+        }
+        catch (Exception e) when (e is AuthenticationException or IOException)
+        {
+            throw new HandshakeException($"the TLS handshake failed: {fault ?? e.GetBaseException().Message}");
+        }
+    }
+
+    /// <summary>The other side's certificate.</summary>
+    public X509Certificate2 Remote => (X509Certificate2)_stream.RemoteCertificate!;
+
+    /// <summary>Cancelled when that certificate's authority has been removed.</summary>
+    public CancellationToken Distrusted { get; private set; }
+
+    /// <summary>Reads, with the results of <see cref="PeerSocket.Receive"/>.</summary>
+    public int Receive(Span<byte> target, int timeoutMs)
+    {
+        _timeoutMs = timeoutMs;
+        try
+        {
+            return _stream.Read(target);
+        }
+        catch (IOException e) when (e is SilenceException || e.InnerException is SilenceException)
+        {
+            return -1;
+        }
+        catch (IOException e)
+        {
+            throw e.InnerException as SocketException ?? new SocketException((int)SocketError.ConnectionReset);
+        }
+    }
+
+    /// <summary>Sends everything; it blocks.</summary>
+    public void SendAll(ReadOnlySpan<byte> source, int timeoutMs)
+    {
+        _stream.Write(source);
+        SendHeld(timeoutMs);
+    }
+
+    /// <summary>Sends as much as the kernel takes, with the results of <see cref="PeerSocket.TrySend"/>.</summary>
+    public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke)
+    {
+        if (_encrypted == 0)
+        {
+            _piece ??= new byte[MaxPieceBytes];
+            foreach (ArraySegment<byte> piece in pieces)
+            {
+                int count = Math.Min(piece.Count, _piece.Length - _encrypted);
+                piece.AsSpan(0, count).CopyTo(_piece.AsSpan(_encrypted));
+                _encrypted += count;
+            }
+
+            _stream.Write(_piece.AsSpan(0, _encrypted));
+        }
+
+        _heldSent += _socket.TrySendPlain(_held.WrittenMemory[_heldSent..], out broke);
+        if (broke || _heldSent < _held.WrittenCount)
+        {
+            return 0;
+        }
+
+        int sent = _encrypted;
+        _encrypted = 0;
+        ForgetHeld();
+        return sent;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _stream.Dispose();
+
+    private void SendHeld(int timeoutMs)
+    {
+        _socket.SendAllPlain(_held.WrittenSpan[_heldSent..], timeoutMs);
+        ForgetHeld();
+    }
+
+    private void ForgetHeld()
+    {
+        _held.ResetWrittenCount();
+        _heldSent = 0;
+    }
+
+    /// <summary>Nothing arrived in time.</summary>
+    private sealed class SilenceException() : IOException("the other side sent nothing in time");
+
+    /// <summary>The encrypted side of the stream.</summary>
+    private sealed class Wire(PeerTlsStream cipher) : Stream
+    {
+        public override bool CanRead => true;
+
+        public override bool CanSeek => false;
+
+        public override bool CanWrite => true;
+
+        public override long Length => throw new NotSupportedException();
+
+        public override long Position
+        {
+            get => throw new NotSupportedException();
+            set => throw new NotSupportedException();
+        }
+
+        public override void Flush()
+        {
+        }
+
+        public override int Read(Span<byte> buffer)
+        {
+            // During the handshake, the other side waits for what is held.
+            cipher.SendHeld(cipher._timeoutMs);
+            int? leftMs = (int?)(cipher._handshakeEndMs - Environment.TickCount64);
+            return leftMs is not <= 0 && cipher._socket.ReceivePlain(buffer, leftMs ?? cipher._timeoutMs) is >= 0 and int count
+                ? count : throw new SilenceException();
+        }
+
+        public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+        public override void Write(ReadOnlySpan<byte> buffer) => cipher._held.Write(buffer);
+
+        public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
+
+        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+        public override void SetLength(long value) => throw new NotSupportedException();
+    }
+}

@@ -1,0 +1,388 @@
+using System.Collections.Immutable;
+using System.Net.Sockets;
+using RaftStore.Node;
+using RaftStore.Node.Handshakes;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>The network of one running node: three channels to every other member, and the connections that other members open. Any thread may use it, and the
+/// types that its connections share.</summary>
+/// <remarks>
+/// A connection carries frames in one direction only, from the node that opened it. So two nodes that connect to each other at the same time need not agree
+/// on which connection to keep, and a break in one direction says nothing about the other. The configuration decides who the members are. A member that has
+/// left stays connected for a while, so that it learns that it was removed. A node that is not a member here but belongs to this cluster is answered too: it
+/// may have been added by entries that this node does not have yet (<see cref="MemberCheck"/>).
+/// </remarks>
+internal sealed class PeerTransport : IPeerTransport, IDisposable
+{
+    private const int Channels = 3;
+
+    /// <summary>The most nodes to answer that are not members here; more than will join while one node is away.</summary>
+    private const int MaxGuests = 16;
+
+    private readonly Lock _gate = new();
+    private readonly Func<Configuration> _members;
+    private readonly PeerLimits _limits;
+    private readonly PeerSockets _sockets;
+    private readonly PeerMeter _meter;
+    private readonly ILogger _log;
+    private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
+    private readonly Timer _farewells;
+    private readonly FrameMemoryLimit _guestRoom = new(PeerLimits.MaxGuestFrameBytes);
+    private readonly ManualResetEvent _stopped = new(initialState: false);
+    private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
+    private ImmutableSortedDictionary<NodeId, string> _clientAddresses;
+    private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
+    private volatile Configuration? _newest;
+    private OutgoingSetting? _setting;
+    private bool _isStopped;
+
+    /// <summary>Creates the transport. It does not connect before <see cref="Start"/>.</summary>
+    /// <param name="self">This node.</param>
+    /// <param name="members">Returns the members as of the last applied entry; called from any thread.</param>
+    /// <param name="addressesOf">Addresses to try for a member, the most likely first; at least one. Called before every attempt.</param>
+    /// <param name="limits">Limits and times.</param>
+    /// <param name="sockets">Opens connections.</param>
+    /// <param name="log">Where to log.</param>
+    public PeerTransport(PeerIdentity self, Func<Configuration> members, Func<Member, IReadOnlyList<string>> addressesOf, PeerLimits limits,
+        PeerSockets sockets, ILogger log)
+    {
+        Self = self;
+        _members = members;
+        _addressesOf = addressesOf;
+        _limits = limits;
+        _sockets = sockets;
+        _meter = sockets.Meter;
+        _log = log;
+        _clientAddresses = ImmutableSortedDictionary<NodeId, string>.Empty.Add(self.Id, self.ClientAddress);
+        _farewells = new Timer(_ => CloseLeft(), state: null, limits.FarewellLookMs, limits.FarewellLookMs);
+    }
+
+    /// <summary>This node.</summary>
+    public PeerIdentity Self { get; }
+
+    /// <summary>The members as of the last applied entry.</summary>
+    public Configuration Members => _members();
+
+    /// <summary>The members as of the last entry in the log.</summary>
+    public Configuration Newest => _newest ?? Members;
+
+    /// <summary>The members' client addresses, as learned from handshakes.</summary>
+    public ImmutableSortedDictionary<NodeId, string> ClientAddresses => Volatile.Read(ref _clientAddresses);
+
+    private ImmutableSortedDictionary<NodeId, PeerLink> Links => Volatile.Read(ref _links);
+
+    /// <summary>Starts connecting and accepting connections.</summary>
+    /// <param name="events">The methods to call.</param>
+    /// <param name="configuration">The current configuration.</param>
+    public void Start(PeerEvents events, Configuration configuration)
+    {
+        lock (_gate)
+        {
+            _setting = new OutgoingSetting(_limits, _sockets, events, LearnClientAddress, _log);
+        }
+
+        Follow(configuration);
+    }
+
+    /// <inheritdoc/>
+    public void Follow(Configuration configuration)
+    {
+        lock (_gate)
+        {
+            if (_setting is null || _isStopped)
+            {
+                return;
+            }
+
+            _newest = configuration;
+            foreach (Member member in configuration.Members)
+            {
+                if (member.Id != Self.Id)
+                {
+                    Reach(member, isGuest: false);
+                }
+            }
+
+            foreach (PeerLink link in _links.Values)
+            {
+                if (configuration.IsMember(link.Peer.Id))
+                {
+                    // A new leader may have overwritten the entry that removed it.
+                    link.LeftMs = -1;
+                }
+                else if (!link.IsGuest && link.LeftMs < 0)
+                {
+                    link.LeftMs = Environment.TickCount64;
+                }
+            }
+        }
+    }
+
+    /// <summary>The name of a connected node, or null.</summary>
+    public string? NameOf(NodeId peer) => Links.GetValueOrDefault(peer)?.Peer.Name;
+
+    /// <inheritdoc/>
+    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
+    {
+        if (Links.TryGetValue(to, out PeerLink? link))
+        {
+            return link.Outgoing[(int)channel].Send(frame);
+        }
+
+        _meter.CountFramesDropped(1);
+        return false;
+    }
+
+    /// <summary>Reads frames from an accepted connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
+    /// <returns>False if the sender is not known as a member here and no more such nodes are accepted.</returns>
+    public bool Serve(PeerSocket socket, Member from, PeerChannel channel)
+    {
+        PeerEvents events;
+        bool isGuest;
+        lock (_gate)
+        {
+            if (_isStopped || _setting is null)
+            {
+                return true;
+            }
+
+            if (!_links.ContainsKey(from.Id) && !TryWelcome(from))
+            {
+                return false;
+            }
+
+            // A peer that connects again no longer uses its last connection, even if this node has not noticed yet.
+            isGuest = _links[from.Id].IsGuest;
+            PeerSocket?[] incoming = _links[from.Id].Incoming;
+            incoming[(int)channel]?.Dispose();
+            incoming[(int)channel] = socket;
+            events = _setting.Events;
+        }
+
+        LearnClientAddress(from.Id, from.ClientAddress);
+        LearnPeerAddress(from.Id, from.PeerAddress);
+        ProbePeer(from.Id);
+        PeerLog.Accepted(_log, from.Name, from.Id, StandingOf(from.Id), channel, socket.Remote);
+        NonMemberThrottle pace = new();
+        using FrameSplitter cutter = new(Receive, PeerLimits.MaxFrameBytes(channel), isGuest ? _guestRoom : null);
+        string? error = ReadFrames(socket, cutter, KeepPace, out string why);
+        if (error is not null)
+        {
+            _meter.CountFrameRefused();
+            PeerLog.BadFrame(_log, from.Name, from.Id, StandingOf(from.Id), channel, error);
+        }
+        else
+        {
+            PeerLog.Ended(_log, from.Name, from.Id, StandingOf(from.Id), channel, why);
+        }
+
+        // If the peer's process ended, its other direction is dead too: check it before anything waits for an answer there.
+        ProbePeer(from.Id);
+        socket.Dispose();
+        lock (_gate)
+        {
+            if (_links.TryGetValue(from.Id, out PeerLink? link) && link.Incoming[(int)channel] == socket)
+            {
+                link.Incoming[(int)channel] = null;
+            }
+        }
+
+        return true;
+
+        string? Receive(ReadOnlyMemory<byte> frame)
+        {
+            pace.Count();
+            return events.Receive(from.Id, channel, frame);
+        }
+
+        void KeepPace()
+        {
+            if (pace.WaitMs(Environment.TickCount64) is > 0 and int waitMs && Links.GetValueOrDefault(from.Id) is { IsGuest: true })
+            {
+                _stopped.WaitOne(waitMs);
+            }
+        }
+    }
+
+    /// <summary>Closes everything and waits for the sending threads.</summary>
+    public void Dispose()
+    {
+        _farewells.Dispose();
+        _stopped.Set();
+        lock (_gate)
+        {
+            _isStopped = true;
+        }
+
+        foreach (PeerLink link in Links.Values)
+        {
+            link.Close();
+        }
+
+        foreach (PeerLink link in Links.Values)
+        {
+            foreach (OutgoingConnection connection in link.Outgoing)
+            {
+                connection.Join(TimeSpan.FromSeconds(1));
+            }
+        }
+    }
+
+    /// <summary>Opens the channels to a node, or opens them again if its name has changed.</summary>
+    private void Reach(Member peer, bool isGuest)
+    {
+        PeerLink? old = _links.GetValueOrDefault(peer.Id);
+        if (old is not null && old.Peer.Name == peer.Name)
+        {
+            Redescribe(old, peer, isGuest);
+            return;
+        }
+
+        OutgoingConnection[] outgoing = new OutgoingConnection[Channels];
+        for (int channel = 0; channel < Channels; channel++)
+        {
+            outgoing[channel] = new OutgoingConnection(Self, peer, (PeerChannel)channel, () => AddressesOf(Links.GetValueOrDefault(peer.Id)?.Peer ?? peer),
+                StandingOf, _setting!);
+        }
+
+        PeerLink link = new(peer, isGuest, outgoing) { Incoming = old?.Incoming ?? new PeerSocket?[Channels] };
+        Volatile.Write(ref _links, _links.SetItem(peer.Id, link));
+        foreach (OutgoingConnection connection in old?.Outgoing ?? [])
+        {
+            connection.Dispose();
+        }
+
+        foreach (OutgoingConnection connection in outgoing)
+        {
+            connection.Start();
+        }
+    }
+
+    /// <summary>Updates a node's description. An open connection stays, even if the address has changed: its handshake has proved who is there, and frames in
+    /// flight must not be lost. A new address matters only for the next attempt to connect.</summary>
+    private void Redescribe(PeerLink link, Member peer, bool isGuest)
+    {
+        if (link.Peer.PeerAddress == peer.PeerAddress && link.IsGuest == isGuest)
+        {
+            return;
+        }
+
+        Volatile.Write(ref _links, _links.SetItem(peer.Id, new PeerLink(peer, isGuest, link.Outgoing) { Incoming = link.Incoming, LeftMs = link.LeftMs }));
+        foreach (OutgoingConnection connection in link.Outgoing)
+        {
+            connection.Probe();
+        }
+    }
+
+    /// <summary>What a log line adds after a node's id: nothing if it is a member.</summary>
+    private string StandingOf(NodeId peer) => Links.GetValueOrDefault(peer) is { IsGuest: true } ? ", not a known member" : "";
+
+    private bool TryWelcome(Member stranger)
+    {
+        if (stranger.PeerAddress.Length == 0 || _links.Values.Count(link => link.IsGuest) >= MaxGuests)
+        {
+            return false;
+        }
+
+        Reach(stranger, isGuest: true);
+        return true;
+    }
+
+    /// <summary>Closes the channels to members that left long ago, and to guests that sent nothing.</summary>
+    private void CloseLeft()
+    {
+        List<PeerLink> closed = [];
+        lock (_gate)
+        {
+            foreach (PeerLink link in _links.Values)
+            {
+                bool isSilentGuest = link.IsGuest && Array.TrueForAll(link.Incoming, socket => socket is null);
+                bool hasLeft = link.LeftMs >= 0 && Environment.TickCount64 - link.LeftMs >= _limits.FarewellMs;
+                if (isSilentGuest || hasLeft)
+                {
+                    closed.Add(link);
+                    Volatile.Write(ref _links, _links.Remove(link.Peer.Id));
+                    Volatile.Write(ref _clientAddresses, _clientAddresses.Remove(link.Peer.Id));
+                    Volatile.Write(ref _heardAddresses, _heardAddresses.Remove(link.Peer.Id));
+                }
+            }
+        }
+
+        closed.ForEach(link => link.Close());
+    }
+
+    /// <returns>What is wrong with the bytes, or null if the connection simply ended.</returns>
+    private string? ReadFrames(PeerSocket socket, FrameSplitter cutter, Action keepPace, out string why)
+    {
+        try
+        {
+            while (true)
+            {
+                int count = socket.Receive(cutter.GetBuffer(), _limits.SilenceTimeoutMs);
+                if (count <= 0)
+                {
+                    why = count == 0 ? "the other side closed it" : $"nothing arrived for {_limits.SilenceTimeoutMs} ms";
+                    return null;
+                }
+
+                if (cutter.Advance(count) is { } error)
+                {
+                    why = error;
+                    return error;
+                }
+
+                keepPace();
+            }
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            why = socket.IsClosed ? "this side closed it" : e.Message;
+            return null;
+        }
+    }
+
+    private void ProbePeer(NodeId peer)
+    {
+        if (Links.TryGetValue(peer, out PeerLink? link))
+        {
+            foreach (OutgoingConnection connection in link.Outgoing)
+            {
+                connection.Probe();
+            }
+        }
+    }
+
+    /// <summary>Addresses to try for a peer; the one from its own handshake comes last. A node that moved must be reachable before the configuration has its
+    /// new address. A wrong address does no harm, because the handshake checks the cluster and both ids.</summary>
+    public IReadOnlyList<string> AddressesOf(Member peer)
+    {
+        IReadOnlyList<string> said = _addressesOf(peer);
+        string? heard = Volatile.Read(ref _heardAddresses).GetValueOrDefault(peer.Id);
+        return heard is null || said.Contains(heard, StringComparer.OrdinalIgnoreCase) ? said : [.. said, heard];
+    }
+
+    private void LearnPeerAddress(NodeId peer, string peerAddress)
+    {
+        lock (_gate)
+        {
+            if (peerAddress.Length > 0)
+            {
+                Volatile.Write(ref _heardAddresses, _heardAddresses.SetItem(peer, peerAddress));
+            }
+        }
+    }
+
+    private void LearnClientAddress(NodeId peer, string clientAddress)
+    {
+        lock (_gate)
+        {
+            if (clientAddress.Length > 0)
+            {
+                Volatile.Write(ref _clientAddresses, _clientAddresses.SetItem(peer, clientAddress));
+            }
+        }
+    }
+}

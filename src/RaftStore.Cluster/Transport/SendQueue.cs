@@ -1,0 +1,95 @@
+using System.Runtime.InteropServices;
+using RaftStore.Node;
+using RaftStore.Raft.Log;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Frames waiting to be sent on one connection, in order, limited in bytes. The first one may be sent in part. One thread at a time.</summary>
+internal sealed class SendQueue(int maxBytes)
+{
+    private readonly Queue<PeerFrame> _frames = new();
+    private int _sentOfFirst;
+
+    /// <summary>Frames not sent completely.</summary>
+    public int Count => _frames.Count;
+
+    /// <summary>Bytes not sent.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>Adds a frame if the limit allows it; an empty queue takes any.</summary>
+    public bool TryAdd(PeerFrame frame)
+    {
+        int length = frame.LengthBytes;
+        if (_frames.Count > 0 && Bytes + length > maxBytes)
+        {
+            return false;
+        }
+
+        _frames.Enqueue(frame);
+        Bytes += length;
+        return true;
+    }
+
+    /// <summary>Returns the next bytes to send without copying them, in at most <see cref="PeerSocket.MaxGather"/> pieces.</summary>
+    public void Gather(List<ArraySegment<byte>> pieces)
+    {
+        pieces.Clear();
+        int skip = _sentOfFirst;
+        foreach (PeerFrame frame in _frames)
+        {
+            if (!AddPiece(pieces, frame.Head, ref skip))
+            {
+                return;
+            }
+
+            foreach (EntryBatch batch in frame.Batches)
+            {
+                if (!AddPiece(pieces, batch.Bytes, ref skip))
+                {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// <summary>Removes bytes that were sent.</summary>
+    public void Advance(int bytes)
+    {
+        Bytes -= bytes;
+        _sentOfFirst += bytes;
+        while (_frames.Count > 0 && _sentOfFirst >= _frames.Peek().LengthBytes)
+        {
+            _sentOfFirst -= _frames.Dequeue().LengthBytes;
+        }
+    }
+
+    /// <summary>Drops everything.</summary>
+    /// <returns>The number of frames dropped.</returns>
+    public int Clear()
+    {
+        int dropped = _frames.Count;
+        _frames.Clear();
+        _sentOfFirst = 0;
+        Bytes = 0;
+        return dropped;
+    }
+
+    private static bool AddPiece(List<ArraySegment<byte>> pieces, ReadOnlyMemory<byte> memory, ref int skip)
+    {
+        if (skip >= memory.Length)
+        {
+            skip -= memory.Length;
+            return true;
+        }
+
+        if (pieces.Count == PeerSocket.MaxGather)
+        {
+            return false;
+        }
+
+        ReadOnlyMemory<byte> rest = memory[skip..];
+        skip = 0;
+        pieces.Add(MemoryMarshal.TryGetArray(rest, out ArraySegment<byte> segment) ? segment : new ArraySegment<byte>(rest.ToArray()));
+        return true;
+    }
+}

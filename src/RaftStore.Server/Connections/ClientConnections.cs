@@ -1,0 +1,121 @@
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Server.Hosting;
+using RaftStore.Services.Limits;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>What a new connection passes before HTTP: the limits, TLS, and the choice of the protocol.</summary>
+internal sealed class ClientConnections
+{
+    /// <summary>How long a connection may be idle.</summary>
+    public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
+
+    /// <summary>What an open HTTP/2 stream costs. The streams of one connection may take a 64th of the memory.</summary>
+    private const int StreamBytes = 8 << 10;
+
+    /// <summary>What a connection with an unfinished request costs. All connections may take an eighth of the memory.</summary>
+    private const int ConnectionBytes = 24 << 10;
+
+    /// <summary>The most connections to <c>--metrics-listen</c>. They come out of the reserve of open files.</summary>
+    private const int MaxMetricsConnections = 32;
+
+    private readonly NodeHost _host;
+    private readonly NodeReadiness _readiness;
+    private readonly ClientLimits _clients;
+    private readonly ServerSettings _settings;
+    private readonly ILogger _log;
+    private readonly SlowClientLimiter _unread;
+    private readonly ConnectionLimiter _metricsLimiter;
+
+    /// <summary>Sets the limits by the settings, the memory and the files that the process may open.</summary>
+    public ClientConnections(NodeHost host, NodeReadiness readiness, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
+    {
+        (_host, _readiness, _clients, _settings, _log) = (host, readiness, clients, settings, loggers.CreateLogger("RaftStore.Http"));
+        _unread = new SlowClientLimiter(SlowClientLimiter.PlacesMaxFor(settings.MaxMemoryBytes));
+        MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / 64 / StreamBytes, 512, 16 << 10);
+        int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
+        int limit = OpenFiles.MaxConnections(wanted, OpenFiles.Count(), OpenFiles.Limits());
+        string source = limit < wanted ? "the limit on open files, ulimit -n" : wanted < settings.MaxConnections ? "--max-memory" : "--connection-limit";
+
+        // Kestrel's own limit counts each address of --listen separately, but they all share the memory and the open files.
+        Limiter = new ConnectionLimiter(limit, source, _log);
+        _metricsLimiter = new ConnectionLimiter(MaxMetricsConnections, "on --metrics-listen", _log);
+    }
+
+    /// <summary>Counts the connections to <c>--listen</c>.</summary>
+    public ConnectionLimiter Limiter { get; }
+
+    /// <summary>The most requests at once on an HTTP/2 connection. A client shares one connection between all its requests.</summary>
+    public int MaxStreams { get; }
+
+    /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>
+    public static bool IsForMetrics(HttpContext context) => context.Features.Get<MetricsFeature>() is not null;
+
+    /// <summary>Sets up an address.</summary>
+    public void Configure(ListenOptions endpoint)
+    {
+        if (_settings.MetricsListen.Any(url => new Uri(url).Port == endpoint.IPEndPoint?.Port))
+        {
+            endpoint.Protocols = HttpProtocols.Http1;
+            endpoint.Use(next => connection => ServeMetricsAsync(connection, next));
+            return;
+        }
+
+        endpoint.Protocols = HttpProtocols.Http1AndHttp2;
+        endpoint.Use(next => connection => AdmitAsync(connection, next));
+        if (_host.ClientCertificates is { } certificates)
+        {
+            new ClientTls(certificates, _readiness, _settings).AddTo(endpoint);
+        }
+
+        endpoint.Use(next => connection => _readiness.IsServing || !Http2Detection.IsHttp2(connection)
+            ? StartHttpAsync(connection, next) : StartWhenServingAsync(connection, next));
+    }
+
+    private static IPAddress AddressOf(ConnectionContext connection) => (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
+
+    private async Task ServeMetricsAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        using IDisposable? slot = _metricsLimiter.TryAcquire(connection, AddressOf(connection));
+        connection.Features.Set(new MetricsFeature());
+        await (slot is null ? Task.CompletedTask : next(connection));
+    }
+
+    private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        IDisposable? ofClient = ClientOutput.Attach(connection, _unread, _clients, _host.Clients);
+        using ConnectionPlace place = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
+        if (ofClient is null)
+        {
+            Limiter.NoteLimit("--client-connection-limit", _settings.MaxClientConnections, AddressOf(connection), _settings.MaxClientConnections);
+        }
+
+        if (place.IsGranted)
+        {
+            using OpeningConnection opening = new(connection);
+            await (_host.ClientCertificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
+            await next(connection);
+        }
+    }
+
+    /// <summary>A gRPC client sends calls on a connection as soon as the server has spoken. Until then it uses the other nodes.</summary>
+    private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        await _readiness.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (_readiness.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
+    }
+
+    private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        connection.Features.GetRequiredFeature<OpeningConnection>().Dispose();
+        Http2Input.Attach(connection, MaxStreams, _log);
+        return next(connection);
+    }
+
+    private sealed class MetricsFeature;
+}

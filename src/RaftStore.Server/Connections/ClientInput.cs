@@ -1,0 +1,77 @@
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Threads;
+using RaftStore.Services.Limits;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Reads a connection's requests. The server does not change threads to read: it uses the one that serves all sockets or, after an answer, the
+/// pump's. A client that never stops sending must not block these, so after a while its reads move to the thread pool. Belongs to one connection.</summary>
+internal sealed class ClientInput(PipeReader input, ClientMeter? meter, RecentClients clients) : PipeReader
+{
+    /// <summary>Reads before the thread changes. An ordinary request takes one or two.</summary>
+    public const int ReadsAtOnce = 64;
+
+    private int _reads;
+    private int _noted;
+
+    /// <summary>True during the TLS handshake. That is slow, so every read moves to the thread pool.</summary>
+    public bool IsInHandshake { get; set; }
+
+    /// <inheritdoc/>
+    public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        clients.Note(ref _noted);
+        ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
+        reading = meter is null ? reading : ReadAndCountAsync(reading, meter);
+        bool mustLeave = IsInHandshake || ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
+        return mustLeave ? ReadElsewhereAsync(reading) : reading;
+    }
+
+    /// <inheritdoc/>
+    public override bool TryRead(out ReadResult result)
+    {
+        bool isThere = input.TryRead(out result);
+        if (isThere)
+        {
+            meter?.Received(result.Buffer);
+        }
+
+        return isThere;
+    }
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        meter?.Consumed(consumed);
+        input.AdvanceTo(consumed, examined);
+    }
+
+    /// <inheritdoc/>
+    public override void CancelPendingRead() => input.CancelPendingRead();
+
+    /// <inheritdoc/>
+    public override void Complete(Exception? exception = null) => input.Complete(exception);
+
+    /// <inheritdoc/>
+    public override ValueTask CompleteAsync(Exception? exception = null) => input.CompleteAsync(exception);
+
+    private static async ValueTask<ReadResult> ReadAndCountAsync(ValueTask<ReadResult> reading, ClientMeter meter)
+    {
+        ReadResult result = await reading;
+        meter.Received(result.Buffer);
+        return result;
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private static async ValueTask<ReadResult> ReadElsewhereAsync(ValueTask<ReadResult> reading)
+    {
+        ReadResult result = await reading;
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        return result;
+    }
+}

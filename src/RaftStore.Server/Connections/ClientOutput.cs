@@ -1,0 +1,143 @@
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Sockets;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using RaftStore.Cluster.Limits;
+using RaftStore.Node.Threads;
+using RaftStore.Services.Limits;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Writes a connection's answers. If the server's buffer is full and it must wait for the client, the connection takes a place in
+/// <see cref="SlowClientLimiter"/>; if no place is free, the connection is closed. Belongs to one connection.</summary>
+internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
+{
+    private readonly ConnectionContext _connection;
+    private readonly IDuplexPipe _transport;
+    private readonly SlowClientLimiter _unread;
+    private readonly ClientMeter? _meter;
+    private long _unsent;
+    private bool _isHurried;
+
+    private ClientOutput(ConnectionContext connection, SlowClientLimiter unread, ClientMeter? meter, RecentClients recent)
+    {
+        _meter = meter;
+        _connection = connection;
+        _transport = connection.Transport;
+        _unread = unread;
+        Input = new ClientInput(_transport.Input, meter, recent);
+        Client = (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
+    }
+
+    /// <inheritdoc/>
+    public PipeReader Input { get; }
+
+    /// <inheritdoc/>
+    public PipeWriter Output => this;
+
+    /// <summary>The client's address.</summary>
+    public IPAddress Client { get; }
+
+    /// <summary>Counts the connection's bytes; null if they are not limited.</summary>
+    public ClientMeter? Meter => _meter;
+
+    /// <summary>All bytes that were sent on the connection.</summary>
+    public long SentBytes { get; private set; }
+
+    /// <summary>Whether there would be a free place if the server had to wait for this client.</summary>
+    public bool HasRoom => _unread.HasRoom(Client);
+
+    /// <inheritdoc/>
+    public override bool CanGetUnflushedBytes => _transport.Output.CanGetUnflushedBytes;
+
+    /// <inheritdoc/>
+    public override long UnflushedBytes => _transport.Output.UnflushedBytes;
+
+    /// <summary>Inserts itself between a new connection and the server.</summary>
+    /// <returns>The connection's place, to dispose of when it ends; null if its client has too many connections.</returns>
+    public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter unread, ClientLimits limits, RecentClients recent)
+    {
+        ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
+        ClientMeter? meter = limits.CountsBytes ? new ClientMeter(limits, client) : null;
+        ClientOutput output = new(connection, unread, meter, recent);
+        connection.Transport = output;
+        connection.Features.Set(output);
+        return limits.TakeConnection(client);
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>Not on this thread: the server holds a lock while it flushes.</remarks>
+    public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
+
+    /// <summary>Gives the client <see cref="ClientSockets.ShortPatience"/> from now on. One thread at a time.</summary>
+    public void ShortenTimeout()
+    {
+        if (_isHurried || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)
+        {
+            return;
+        }
+
+        _isHurried = true;
+        try
+        {
+            ClientSockets.SetPatience(feature.Socket, ClientSockets.ShortPatience);
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The connection has just ended.
+        }
+    }
+
+    /// <inheritdoc/>
+    public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
+    {
+        _meter?.Sent(_unsent);
+        SentBytes += _unsent;
+        _unsent = 0;
+        ValueTask<FlushResult> sending = _transport.Output.FlushAsync(cancellationToken);
+        return sending.IsCompleted ? sending : WaitAsync(sending);
+    }
+
+    /// <inheritdoc/>
+    public override Memory<byte> GetMemory(int sizeHint = 0) => _transport.Output.GetMemory(sizeHint);
+
+    /// <inheritdoc/>
+    public override Span<byte> GetSpan(int sizeHint = 0) => _transport.Output.GetSpan(sizeHint);
+
+    /// <inheritdoc/>
+    public override void Advance(int bytes)
+    {
+        _unsent += bytes;
+        _transport.Output.Advance(bytes);
+    }
+
+    /// <inheritdoc/>
+    public override void CancelPendingFlush() => _transport.Output.CancelPendingFlush();
+
+    /// <inheritdoc/>
+    public override void Complete(Exception? exception = null) => _transport.Output.Complete(exception);
+
+    /// <inheritdoc/>
+    public override ValueTask CompleteAsync(Exception? exception = null) => _transport.Output.CompleteAsync(exception);
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
+    {
+        if (!_unread.TryEnter(this))
+        {
+            Evict();
+            return await sending;
+        }
+
+        try
+        {
+            return await sending;
+        }
+        finally
+        {
+            _unread.Leave(this);
+        }
+    }
+}

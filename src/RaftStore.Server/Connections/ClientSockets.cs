@@ -1,0 +1,56 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Lets the kernel close a connection whose client stops reading. Kestrel's minimum rate is not enough: it counts from the start of the
+/// connection, so a client that took two megabytes at once, into the kernel's buffers, may then stop reading for half an hour.</summary>
+internal static class ClientSockets
+{
+    /// <summary>How long a client may read nothing while data waits for it. A client that reads a steady 10 kB/s frees its receive buffer, and so counts
+    /// as reading, every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+
+    /// <summary>The same while many responses are unread. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
+    public static readonly TimeSpan ShortPatience = TimeSpan.FromSeconds(5);
+
+    /// <summary>How much unsent data the kernel buffers. Without a limit it takes 4 MiB per connection. With a larger limit, a slow reader counts as
+    /// reading less often (every 22.8 s with 128 KiB).</summary>
+    private const int MaxUnsentBytes = 32 << 10;
+
+    // Linux constants, from netinet/tcp.h. Accepted connections inherit them from the listening socket.
+    private const int ProtocolTcp = 6;
+    private const int TcpUserTimeout = 18;
+    private const int TcpNotSentLowWater = 25;
+
+    /// <summary>Makes the socket that accepts clients.</summary>
+    public static Socket Listen(EndPoint endpoint)
+    {
+        Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+        SetPatience(socket, Patience);
+        Set(socket, TcpNotSentLowWater, MaxUnsentBytes);
+        return socket;
+    }
+
+    /// <summary>Sets how long this request's client may stop reading.</summary>
+    public static void SetPatience(HttpContext context, TimeSpan patience)
+    {
+        if (context.Features.Get<IConnectionSocketFeature>() is { } connection)
+        {
+            SetPatience(connection.Socket, patience);
+        }
+    }
+
+    /// <summary>Sets how long a client may stop reading.</summary>
+    public static void SetPatience(Socket socket, TimeSpan patience) => Set(socket, TcpUserTimeout, (int)patience.TotalMilliseconds);
+
+    private static void Set(Socket socket, int option, int value)
+    {
+        if (OperatingSystem.IsLinux())
+        {
+            socket.SetRawSocketOption(ProtocolTcp, option, BitConverter.GetBytes(value));
+        }
+    }
+}

@@ -1,0 +1,98 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Server.Hosting;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the authority of the client's certificate is removed.</summary>
+internal sealed class ClientTls(TlsFiles files, NodeReadiness readiness, ServerSettings settings)
+{
+    /// <summary>HTTP/1.1 can announce the end of a connection only in an answer. A client that asks nothing for this long is closed without that.</summary>
+    private const int IdleMs = 1000;
+
+    /// <summary>True if this request should be the last of its connection.</summary>
+    public static bool IsDistrusted(HttpContext context) => context.Features.Get<Trusted>() is { End.IsCancellationRequested: true };
+
+    /// <summary>Makes an address use it.</summary>
+    public void AddTo(ListenOptions endpoint)
+    {
+        endpoint.Use(next => connection =>
+        {
+            InputOf(connection).IsInHandshake = true;
+            return next(connection);
+        });
+        endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = handshake => new(OptionsFor(handshake.Connection)) });
+        endpoint.Use(next => connection =>
+        {
+            InputOf(connection).IsInHandshake = false;
+            return connection.Features.Get<Trusted>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
+        });
+    }
+
+    private static ClientInput InputOf(ConnectionContext connection) => (ClientInput)connection.Features.GetRequiredFeature<ClientOutput>().Input;
+
+    private SslServerAuthenticationOptions OptionsFor(ConnectionContext connection)
+    {
+        TlsCredentials current = files.Current;
+        return new SslServerAuthenticationOptions
+        {
+            ServerCertificateContext = current.Certificate,
+            EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+
+            // Until the node serves, HTTP/2 connections wait. Probes offer HTTP/1.1 too, and gRPC clients do not.
+            ApplicationProtocols = readiness.IsServing
+                ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
+            ClientCertificateRequired = current.Authorities is not null,
+            CertificateChainPolicy = current.TrustOnlyAuthorities(),
+
+            // A resumed session has the client's certificate without its intermediate authorities.
+            AllowTlsResume = current.Authorities is null,
+            RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
+            {
+                if (certificate is null)
+                {
+                    return !settings.RequiresClientCertificates;
+                }
+
+                connection.Features.Set(new Trusted(files.Trust.EndOf(chain)));
+                return TrustAnchors.FaultsOf(chain) == X509ChainStatusFlags.NoError;
+            },
+        };
+    }
+
+    private async Task CloseIfDistrustedAsync(ConnectionContext connection, ConnectionDelegate next, CancellationToken distrusted)
+    {
+        Task serving = next(connection);
+        await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // The client may have a new certificate by now, so it must lose no request. Streams never end by themselves.
+        if (!await EndsWithinAsync(IdleMs))
+        {
+            connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().RequestClose();
+            if (!await EndsWithinAsync(settings.RequestTimeoutMs))
+            {
+                connection.Abort();
+            }
+        }
+
+        await serving;
+
+        async Task<bool> EndsWithinAsync(int timeMs)
+        {
+            await serving.WaitAsync(TimeSpan.FromMilliseconds(timeMs), CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return serving.IsCompleted;
+        }
+    }
+
+    /// <summary>The feature of a connection whose client has a certificate.</summary>
+    private sealed record Trusted(CancellationToken End);
+}

@@ -1,0 +1,127 @@
+using System.Net;
+using System.Runtime.InteropServices;
+using Microsoft.AspNetCore.Connections;
+using RaftStore.Cluster.Limits;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection replaces one of the address that holds the most. So a
+/// client that leaks connections does not shut out probes and other clients. Any thread may use it.</summary>
+/// <param name="limit">The most connections.</param>
+/// <param name="source">What has set the limit, for the log.</param>
+internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
+{
+    /// <summary>An address loses a connection to one of its own only if that has been idle for this long, in milliseconds.</summary>
+    private const int MinIdleMs = 1000;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<IPAddress, HashSet<Slot>> _byAddress = [];
+    private readonly LogThrottle _warnings = new(intervalMs: 10_000);
+    private long _closedCount;
+
+    /// <summary>The most connections.</summary>
+    public int Limit => limit;
+
+    /// <summary>The number of open connections.</summary>
+    public int Count { get; private set; }
+
+    /// <summary>How many connections were refused or replaced.</summary>
+    public long ClosedCount => Interlocked.Read(ref _closedCount);
+
+    /// <summary>Counts a connection until the result is disposed of.</summary>
+    /// <returns>Null if it must be closed.</returns>
+    public IDisposable? TryAcquire(ConnectionContext connection, IPAddress address)
+    {
+        Slot? replaced = null;
+        Slot slot = new(this, address, connection);
+        lock (_gate)
+        {
+            if (Count == limit)
+            {
+                (IPAddress greediest, HashSet<Slot> slots) = _byAddress.MaxBy(held => held.Value.Count);
+                NoteLimit(source, limit, greediest, slots.Count);
+                replaced = slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
+                bool isFair = slots.Count > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
+                if (!isFair && (replaced.IsBusy || Environment.TickCount64 - replaced.UsedMs < MinIdleMs))
+                {
+                    return null;
+                }
+
+                Release(replaced);
+            }
+
+            (CollectionsMarshal.GetValueRefOrAddDefault(_byAddress, address, out _) ??= []).Add(slot);
+            Count++;
+        }
+
+        replaced?.Abort();
+        connection.Features.Set(slot);
+        return slot;
+    }
+
+    /// <summary>Counts a connection that is closed because of a limit, and logs that now and then.</summary>
+    /// <param name="held">How many connections the address with the most has.</param>
+    public void NoteLimit(string limitSource, int limitCount, IPAddress address, int held)
+    {
+        long closed = Interlocked.Increment(ref _closedCount);
+        if (_warnings.TryPass(Environment.TickCount64, out _))
+        {
+            ClientLog.ConnectionLimit(log, limitCount, limitSource, address, held, closed);
+        }
+    }
+
+    private void Release(Slot slot)
+    {
+        lock (_gate)
+        {
+            if (_byAddress.TryGetValue(slot.Address, out HashSet<Slot>? slots) && slots.Remove(slot))
+            {
+                Count--;
+                if (slots.Count == 0)
+                {
+                    _byAddress.Remove(slot.Address);
+                }
+            }
+        }
+    }
+
+    /// <summary>Marks a request's connection as busy until it is disposed of.</summary>
+    internal readonly struct Usage : IDisposable
+    {
+        private readonly Slot? _slot;
+
+        public Usage(HttpContext context) => (_slot = context.Features.Get<Slot>())?.CountRequests(1);
+
+        public void Dispose() => _slot?.CountRequests(-1);
+    }
+
+    private sealed class Slot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
+    {
+        // Weak, because ConnectionPlace relies on the garbage collector.
+        private readonly WeakReference<ConnectionContext> _connection = new(connection);
+        private int _requests;
+
+        public IPAddress Address => address;
+
+        public bool IsBusy => Volatile.Read(ref _requests) > 0;
+
+        /// <summary>When a request last began or ended, by <see cref="Environment.TickCount64"/>.</summary>
+        public long UsedMs { get; private set; } = Environment.TickCount64;
+
+        public void CountRequests(int change)
+        {
+            Interlocked.Add(ref _requests, change);
+            UsedMs = Environment.TickCount64;
+        }
+
+        public void Abort()
+        {
+            if (_connection.TryGetTarget(out ConnectionContext? open))
+            {
+                open.Abort();
+            }
+        }
+
+        public void Dispose() => limiter.Release(this);
+    }
+}

@@ -1,0 +1,141 @@
+using System.Buffers;
+using System.Buffers.Binary;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Limits the HTTP/2 frames of one connection that cause work but ask for nothing (RFC 9113 §10.5). No limit on requests sees them, and Kestrel
+/// handles any number. It reads only the frames' headers; whether they are valid is Kestrel's business.</summary>
+/// <remarks>
+/// <code>
+///  0  u24  bytes after this header, big-endian
+///  3  u8   type
+///  4  u8   flags
+///  5  u32  stream, big-endian
+/// </code>
+/// </remarks>
+/// <param name="maxStreams">How many streams the connection may have open.</param>
+internal sealed class FrameBudget(int maxStreams)
+{
+    /// <summary>Ordinary clients send a few such frames a second.</summary>
+    public const int WastePerSecond = 1000;
+
+    private const int PrefaceBytes = 24;
+    private const int HeaderBytes = 9;
+    private const byte EndStreamFlag = 1;
+    private const byte PaddedFlag = 8;
+    private const int MaxPaddingBytes = 256;
+
+    /// <summary>Room for every setting there is. A longer frame repeats them, and counts as several.</summary>
+    private const int MaxSettingsBytes = 64;
+
+    /// <summary>For each stream, a client may set a priority, open a window and cancel it, whatever the server sends.</summary>
+    private const int RepliesPerStream = 3;
+
+    /// <summary>The shortest data frame has ten bytes, and a client may reply to it with two window updates.</summary>
+    private const int SentBytesPerReply = 5;
+
+    private readonly byte[] _header = new byte[HeaderBytes];
+    private int _headerBytes;
+    private long _skipBytes = PrefaceBytes;
+    private int _lastStream;
+    private int _lastStreamBeforeRead;
+    private bool _readHasPing;
+    private long _replies;
+    private long _second;
+    private int _waste;
+    private int _rapidResets;
+    private int _unservedStreams;
+    private int _requests;
+    private volatile bool _isGrpcClient;
+
+    private enum FrameType : byte
+    {
+        Data = 0,
+        Headers = 1,
+        Priority = 2,
+        Reset = 3,
+        Settings = 4,
+        Ping = 6,
+        WindowUpdate = 8,
+    }
+
+    /// <summary>Whether the frames of this second exceed the budget. <see cref="NoteGrpcCall"/> can make it false again.</summary>
+    /// <remarks>A client may open all its streams at once, before any is served.</remarks>
+    public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
+
+    /// <summary>Says that a stream has turned out to be a request. Until then it counts as waste, because Kestrel drops malformed ones. Any thread.</summary>
+    public void NoteRequest() => Interlocked.Increment(ref _requests);
+
+    /// <summary>Says that a gRPC call was admitted. From now on the client may cancel any number of calls: it could as well let them run, and closing the
+    /// connection would fail all its other calls. Any thread.</summary>
+    public void NoteGrpcCall() => _isGrpcClient = true;
+
+    /// <summary>Counts the frames in the next bytes from the client, which may begin and end anywhere.</summary>
+    /// <param name="read">Bytes that arrived together.</param>
+    /// <param name="sentBytes">All that the server has sent so far.</param>
+    /// <param name="nowMs">A monotonic time.</param>
+    /// <returns>False if this is a flood.</returns>
+    public bool TryTake(in ReadOnlySequence<byte> read, long sentBytes, long nowMs)
+    {
+        if (nowMs / 1000 != _second)
+        {
+            (_second, _waste, _rapidResets, _unservedStreams) = (nowMs / 1000, 0, 0, 0);
+        }
+
+        _unservedStreams -= Interlocked.Exchange(ref _requests, 0);
+        (_lastStreamBeforeRead, _readHasPing) = (_lastStream, false);
+        SequenceReader<byte> reader = new(read);
+        while (TryReadHeader(ref reader))
+        {
+            _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
+            _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
+            _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
+        }
+
+        return !IsFlood;
+    }
+
+    private bool TryReadHeader(ref SequenceReader<byte> reader)
+    {
+        long skipped = Math.Min(_skipBytes, reader.Remaining);
+        reader.Advance(skipped);
+        _skipBytes -= skipped;
+        while (reader.TryRead(out _header[_headerBytes]))
+        {
+            if (++_headerBytes == HeaderBytes)
+            {
+                _headerBytes = 0;
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool IsWaste(long lengthBytes, long sentBytes)
+    {
+        int stream = BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
+        switch ((FrameType)_header[3])
+        {
+            case FrameType.Data:
+                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes) && (_header[4] & EndStreamFlag) == 0;
+            case FrameType.Headers when stream > _lastStream:
+                _lastStream = stream;
+                _replies -= RepliesPerStream;
+                _unservedStreams++;
+                return false;
+            case FrameType.Ping when !_readHasPing:
+                // gRPC measures the link with thousands of pings a second, but it waits for each answer.
+                _readHasPing = true;
+                return false;
+            case FrameType.Reset when stream > _lastStreamBeforeRead:
+                // Rapid reset (CVE-2023-44487): the client never wanted an answer.
+                _rapidResets++;
+                return false;
+            case FrameType.Reset or FrameType.WindowUpdate or FrameType.Priority:
+                return ++_replies > sentBytes / SentBytesPerReply;
+            default:
+                return true;
+        }
+    }
+}

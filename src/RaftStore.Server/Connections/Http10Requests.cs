@@ -1,0 +1,29 @@
+using System.Runtime.InteropServices;
+using System.Text;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Serves a POST or PUT without a body behind nginx. By default, 1.22 forwards it as HTTP/1.0 without a length, which Kestrel refuses.</summary>
+internal static class Http10Requests
+{
+    /// <summary>Turns such a request into HTTP/1.1, where a missing length means no body. Only if it is the last of its connection: so nothing that follows
+    /// can be taken for another request.</summary>
+    /// <param name="received">The first bytes of a connection, which Kestrel has not read yet.</param>
+    public static void AllowMissingLength(ReadOnlyMemory<byte> received)
+    {
+        Span<byte> bytes = MemoryMarshal.AsMemory(received).Span;
+        (int lineEnd, int headEnd) = (bytes.IndexOf("\r\n"u8), bytes.IndexOf("\r\n\r\n"u8));
+        if (headEnd < 0 || !bytes[..lineEnd].EndsWith(" HTTP/1.0"u8) || !(bytes.StartsWith("POST "u8) || bytes.StartsWith("PUT "u8)))
+        {
+            return;
+        }
+
+        string headers = Encoding.Latin1.GetString(bytes[lineEnd..(headEnd + 2)]);
+        if (Has("\r\nConnection: close\r\n") && !Has("Content-Length") && !Has("Transfer-Encoding"))
+        {
+            bytes[lineEnd - 1] = (byte)'1';
+        }
+
+        bool Has(string text) => headers.Contains(text, StringComparison.OrdinalIgnoreCase);
+    }
+}

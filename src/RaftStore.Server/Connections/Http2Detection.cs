@@ -1,0 +1,75 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Lets HTTP/1.1 and HTTP/2 share a port without TLS. The server learns the protocol from TLS, and without it takes every connection for HTTP/1.1.
+/// So this looks at the first bytes, and for HTTP/2 sets the features that TLS would have set.</summary>
+internal static class Http2Detection
+{
+    private static readonly Http2OverTls Http2 = new();
+
+    /// <summary>How every HTTP/2 connection begins. No HTTP/1.1 request does.</summary>
+    private static ReadOnlySpan<byte> Preface => "PRI "u8;
+
+    /// <summary>Waits for a new connection's first bytes, and leaves them unread.</summary>
+    /// <param name="patience">How long the client may send nothing.</param>
+    public static async Task DetectAsync(ConnectionContext connection, TimeSpan patience)
+    {
+        PipeReader input = connection.Transport.Input;
+        while (true)
+        {
+            ReadResult read = input.TryRead(out ReadResult present) ? present : await ReadAsync(connection, patience);
+            bool? isHttp2 = read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
+            if (isHttp2 == false)
+            {
+                Http10Requests.AllowMissingLength(read.Buffer.First);
+            }
+
+            input.AdvanceTo(read.Buffer.Start, isHttp2 is null ? read.Buffer.End : read.Buffer.Start);
+            if (isHttp2 is { } known)
+            {
+                if (known)
+                {
+                    connection.Features.Set<ITlsApplicationProtocolFeature>(Http2);
+                    connection.Features.Set<ITlsConnectionFeature>(Http2);
+                }
+
+                return;
+            }
+        }
+    }
+
+    /// <summary>Whether a connection uses HTTP/2, with or without TLS.</summary>
+    public static bool IsHttp2(ConnectionContext connection)
+        => connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8);
+
+    /// <summary>Whether a request came over real TLS.</summary>
+    public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or Http2OverTls);
+
+    private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan patience)
+    {
+        using CancellationTokenSource end = new(patience);
+        using CancellationTokenRegistration abort = end.Token.UnsafeRegister(static silent => ((ConnectionContext)silent!).Abort(), connection);
+        return await connection.Transport.Input.ReadAsync(CancellationToken.None);
+    }
+
+    private static bool StartsWithPreface(ReadOnlySequence<byte> bytes)
+    {
+        SequenceReader<byte> reader = new(bytes);
+        return reader.IsNext(Preface);
+    }
+
+    private sealed class Http2OverTls : ITlsApplicationProtocolFeature, ITlsConnectionFeature
+    {
+        public ReadOnlyMemory<byte> ApplicationProtocol { get; } = "h2"u8.ToArray();
+
+        public X509Certificate2? ClientCertificate { get; set; }
+
+        public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) => Task.FromResult<X509Certificate2?>(null);
+    }
+}

@@ -1,0 +1,23 @@
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Closes a connection at shutdown if it still waits for its first bytes or its TLS handshake. Kestrel would wait for it. Dispose of it when HTTP
+/// takes over.</summary>
+internal sealed class OpeningConnection : IDisposable
+{
+    private readonly CancellationTokenRegistration _shutdown;
+
+    /// <summary>Adds itself to a new connection's features.</summary>
+    public OpeningConnection(ConnectionContext connection)
+    {
+        connection.Features.Set(this);
+        _shutdown = connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().ConnectionClosedRequested
+            .UnsafeRegister(static opening => ((ConnectionContext)opening!).Abort(), connection);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _shutdown.Unregister();
+}

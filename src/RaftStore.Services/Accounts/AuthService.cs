@@ -1,0 +1,225 @@
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+
+namespace RaftStore.Services.Accounts;
+
+/// <summary>What to do with users, roles and tokens, decided on the basis of one state of them.</summary>
+/// <param name="Change">The change; null if there is nothing to change.</param>
+/// <param name="Problem">Why nothing may be changed; null if it may.</param>
+internal readonly record struct AuthDecision(AuthChange? Change, Problem? Problem)
+{
+    /// <summary>A refusal.</summary>
+    public static AuthDecision Refuse(ProblemType type, string detail) => new(null, new Problem(type, detail));
+}
+
+/// <summary>A new token.</summary>
+/// <param name="Token">The token, which nobody can look up later.</param>
+/// <param name="ExpiresMs">When it ends, in milliseconds since 1970; 0 for never.</param>
+internal sealed record NewToken(string Token, long ExpiresMs);
+
+/// <summary>Shows and changes users, roles and tokens, for every API.</summary>
+internal sealed class AuthService(StoreService store, Permissions permissions, Passwords passwords, Authenticator authenticator, ServerSettings settings)
+{
+    /// <summary>True if rights are checked, as far as this node knows.</summary>
+    public bool IsEnabled => permissions.Rules is { IsEnabled: true };
+
+    /// <summary>True if there is a user or a role with that name, as far as this node knows.</summary>
+    public bool Knows(string name) => permissions.Rules is { } rules && (rules.FindUser(name) is not null || rules.FindRole(name) is not null);
+
+    private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>Reads the newest users, roles and tokens.</summary>
+    public async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ServiceCall call)
+    {
+        ReadOutcome read = await store.ReadAsync(call, default);
+        return (read.Problem is null ? read.View!.Table<AuthView>() : null, read.Problem);
+    }
+
+    /// <summary>Changes users, roles and tokens.</summary>
+    /// <param name="decide">Decides what to change. Called again if somebody else has changed something in the meantime.</param>
+    /// <returns>Why nothing has changed, or null.</returns>
+    public async ValueTask<Problem?> ChangeAsync(ServiceCall call, Func<AuthView, AuthDecision> decide)
+    {
+        while (true)
+        {
+            (AuthView? rules, Problem? unread) = await ReadAsync(call);
+            if (rules is null)
+            {
+                return unread;
+            }
+
+            AuthDecision decision = decide(rules);
+            if ((decision.Problem ?? (decision.Change is null ? null : Check(rules, decision.Change))) is { } refused)
+            {
+                return refused;
+            }
+
+            if (decision.Change is null)
+            {
+                return null;
+            }
+
+            call.Audit?.NoteAbout(string.Join(", ", decision.Change.Puts.Concat(decision.Change.Removals).Select(record => record.Name)));
+            ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
+            if (outcome.Problem?.Type != ProblemType.ConditionFailed)
+            {
+                // Afterwards this node knows the change, too, whichever one has made it.
+                return outcome.Problem ?? (await ReadAsync(call with { Right = Right.None })).Problem;
+            }
+        }
+    }
+
+    /// <summary>Turns the checks of rights on or off.</summary>
+    public ValueTask<Problem?> SwitchAsync(ServiceCall call, bool isOn) =>
+        ChangeAsync(call, rules => new AuthDecision(rules.IsEnabled == isOn ? null : new AuthChange(rules.Revision, isOn), null));
+
+    /// <summary>Creates a user, or changes an existing one.</summary>
+    /// <param name="password">The new password; null to keep the present one.</param>
+    /// <param name="roles">The names of their roles; null to keep the present ones.</param>
+    /// <param name="condition">Whether there must be such a user, or must not.</param>
+    public ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
+        => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
+
+    /// <summary>Does the same with a hash that the caller makes.</summary>
+    /// <param name="makeHash">Gets the user, if there is one. Returns the new hash, or null to keep the present one, or why there is none.</param>
+    public async ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
+        Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
+    {
+        // Refuse early, because hashing is slow.
+        (AuthView? current, Problem? unread) = await ReadAsync(call);
+        if ((unread ?? AuthorizeUserChange(call, current!, name, roles)) is { } refused)
+        {
+            return refused;
+        }
+
+        (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
+
+        // The cluster proposes the change. That is safe: it only applies to the very revision of the rules by which it was authorized.
+        return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
+        {
+            _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),
+            (KvConditionKind.NotExists, not null) => AuthDecision.Refuse(ProblemType.ConditionFailed, $"There is a user '{name}' already."),
+            (KvConditionKind.Exists, null) => AuthDecision.Refuse(ProblemType.UserNotFound, $"There is no user '{name}'."),
+            (KvConditionKind.ModRevisionIs, _) => AuthDecision.Refuse(ProblemType.InvalidCondition, "Users have no revisions: use '*'."),
+            _ => ChangeUser(rules, name, hash, roles),
+        });
+    }
+
+    /// <summary>Decides how to create or change a user.</summary>
+    /// <param name="hash">That of a new password; null to keep the present one.</param>
+    /// <param name="roles">Null to keep the present ones.</param>
+    public static AuthDecision ChangeUser(AuthView rules, string name, string? hash, IReadOnlyList<string>? roles)
+    {
+        if (FindMissingRole(rules, roles) is { } missing)
+        {
+            return new AuthDecision(null, missing);
+        }
+
+        AuthAccount user = rules.FindUser(name) ?? NewAccount(rules, name, isToken: false);
+        user = user with { Roles = roles ?? user.Roles };
+        user = hash is null ? user : user with { Secret = hash, SecretRevision = rules.Revision + 1 };
+        return new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [user] }, null);
+    }
+
+    /// <summary>Decides how to remove a role, also from everybody who has it.</summary>
+    public static AuthDecision RemoveRole(AuthView rules, AuthRole role) => new(new AuthChange(rules.Revision, rules.IsEnabled)
+    {
+        Removals = [role],
+        Puts = [.. rules.Accounts.Where(account => account.Roles.Contains(role.Name)).Select(account =>
+            account with { Roles = [.. account.Roles.Where(name => name != role.Name)] })],
+    }, null);
+
+    /// <summary>Makes a token for a machine.</summary>
+    /// <param name="lifeMs">How long it lasts, in milliseconds; 0 for ever.</param>
+    public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCall call, string name, IReadOnlyList<string> roles, long lifeMs)
+    {
+        NewToken made = new(TokenHash.NewToken(), lifeMs == 0 ? 0 : NowMs + lifeMs);
+        Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
+            ? AuthDecision.Refuse(ProblemType.AuthConflict, $"There is a token '{name}' already. Delete it first, or choose another name.")
+            : FindMissingRole(rules, roles) is { } missing ? new AuthDecision(null, missing)
+            : new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled)
+            {
+                Puts =
+                [
+                    NewAccount(rules, name, isToken: true) with { Roles = roles, Secret = TokenHash.Of(made.Token).ToString(), ExpiresMs = made.ExpiresMs },
+                ],
+            }, null));
+        return refused is null ? (made, null) : (null, refused);
+    }
+
+    /// <summary>Gives a user a token for their password.</summary>
+    /// <param name="asked">The request.</param>
+    public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(ServiceCall asked, string user, string password)
+    {
+        asked.Audit?.NoteAbout(user);
+
+        // The cluster's newest users count: this node may be behind.
+        ServiceCall call = new(Caller.Cluster, Right.Known) { WaitsForLeader = asked.WaitsForLeader };
+        (AuthView? rules, Problem? unread) = await ReadAsync(call);
+        if (rules is null)
+        {
+            return (null, unread);
+        }
+
+        (Caller caller, Problem? wrong) = await authenticator.LogInAsync(user, password, asked.Caller.From);
+        if (wrong is not null || rules.Find(caller.Account) is not { } account)
+        {
+            return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user has just been removed."));
+        }
+
+        NewToken made = new(TokenHash.NewToken(), NowMs + settings.LoginMs);
+        Login login = new(TokenHash.Of(made.Token).Value, account.Number, account.SecretRevision, made.ExpiresMs);
+        ChangeOutcome outcome = await store.WriteAsync(call, new LoginCommand(login, NowMs));
+        return outcome.Problem is { } refused ? (null, refused) : (made, null);
+    }
+
+    /// <summary>Changing a user needs the permission 'auth'. Users who have a password may change it without, if their roles stay the same.</summary>
+    private static Problem? AuthorizeUserChange(in ServiceCall call, AuthView rules, string name, IReadOnlyList<string>? roles)
+    {
+        if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)
+        {
+            return call.Caller.HasOldPassword(rules) ? Permissions.LoginEnded() : null;
+        }
+
+        return Permissions.Check(call with { Right = Right.Auth }, rules);
+    }
+
+    private static AuthAccount NewAccount(AuthView rules, string name, bool isToken) =>
+        new(name, isToken, AuthAccount.ClusterNumber + 1 + rules.Revision, Secret: "", SecretRevision: 0, ExpiresMs: 0, Roles: []);
+
+    private static Problem? FindMissingRole(AuthView rules, IReadOnlyList<string>? roles) =>
+        roles?.FirstOrDefault(role => role != AuthRole.Root && rules.FindRole(role) is null) is { } missing
+            ? new Problem(ProblemType.RoleNotFound, $"There is no role '{missing}'. Create it first.") : null;
+
+    /// <summary>Checks that somebody can still change everything afterwards, and that there is room.</summary>
+    private Problem? Check(AuthView rules, AuthChange change)
+    {
+        int before = rules.Accounts.Count() + rules.Roles.Count();
+        int after = before - change.Removals.Count + change.Puts.Count(record => !rules.Has(record));
+        if (change.Puts.Any(record => record.EncodedBytes > AuthRecord.MaxBytes) || (after > before && after > AuthView.MaxRecords))
+        {
+            return new Problem(ProblemType.AuthConflict,
+                $"There may be {AuthView.MaxRecords} users, roles and tokens, of {AuthRecord.MaxBytes >> 10} KiB each.");
+        }
+
+        if (change.Encode().Length > HardLimits.MaxValueBytes)
+        {
+            return new Problem(ProblemType.AuthConflict, "This changes more accounts than fit into one log entry. Take the role from some of them first.");
+        }
+
+        IEnumerable<AuthAccount> users = rules.Accounts.Where(account => !change.Removals.Concat(change.Puts).Any(changed => changed.IsSameAs(account)))
+            .Concat(change.Puts.OfType<AuthAccount>());
+        return !change.IsEnabled || users.Any(CanChangeEverything) ? null : new Problem(ProblemType.AuthConflict,
+            "While rights are checked, a user with the role 'root' must be able to get in: with a password, or with a certificate if --tls-client-ca is given. "
+            + "Add one with 'kvctl user add NAME --role root'.");
+    }
+
+    private bool CanChangeEverything(AuthAccount user) =>
+        !user.IsToken && user.Roles.Contains(AuthRole.Root) && (user.Secret is not ("" or AuthAccount.LockedSecret) || settings.Tls?.Authorities is not null);
+}

@@ -1,0 +1,266 @@
+using System.Buffers;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Threading.Channels;
+using System.Threading.RateLimiting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Server.Api.Http;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Audit;
+
+/// <summary>Writes a line of JSON for each request to a file, in the background. A full file is renamed, and the oldest is deleted.</summary>
+internal sealed class AuditLog : IAsyncDisposable
+{
+    /// <summary>How many full files are kept.</summary>
+    private const int MaxOldFiles = 10;
+
+    /// <summary>Memory for lines that wait to be written: 60,000 ordinary ones, or a few of the longest.</summary>
+    private const long MaxWaitingBytes = 64 << 20;
+
+    private const int BatchBytes = 64 << 10;
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+    private static readonly JsonWriterOptions Json = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    private readonly AuditSettings _settings;
+    private readonly string _node;
+    private readonly ILogger _log;
+    private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
+
+    /// <summary>At this rate a flood needs days to fill the default files. Wrong passwords have their own share, so that cheap requests cannot hide
+    /// them.</summary>
+    private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, bool>(line =>
+        RateLimitPartition.GetTokenBucketLimiter(line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name,
+            _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));
+
+    private readonly Task _writing;
+    private FileStream? _file;
+    private long _waitingBytes;
+    private long _dropped;
+    private long _skipped;
+    private volatile bool _isStopping;
+    private volatile bool _isBroken;
+
+    /// <summary>Opens the file.</summary>
+    /// <exception cref="SettingsException">That is not possible.</exception>
+    public AuditLog(AuditSettings settings, string node, ILogger log)
+    {
+        (_settings, _node, _log) = (settings, node, log);
+        try
+        {
+            _file = Open();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new SettingsException($"--audit-log cannot be written: {e.Message}");
+        }
+
+        _writing = Task.Run(WriteAllAsync);
+    }
+
+    /// <summary>How many lines were lost because they could not be written.</summary>
+    public long Dropped => Interlocked.Read(ref _dropped);
+
+    /// <summary>True if requests must be refused, because nobody could know of them later.</summary>
+    public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= MaxWaitingBytes / 2);
+
+    /// <summary>Adds a line. It is lost if too many wait.</summary>
+    /// <param name="mayBeFlood">True to only count it if there are many such lines. A stranger could otherwise push all evidence out of the files.</param>
+    public void Write(AuditLine line, bool mayBeFlood = false)
+    {
+        using RateLimitLease? room = mayBeFlood ? _floodLines.AttemptAcquire(line) : null;
+        if (room is { IsAcquired: false })
+        {
+            Interlocked.Increment(ref _skipped);
+        }
+        else if (Interlocked.Add(ref _waitingBytes, line.Bytes) > MaxWaitingBytes
+            || !_waiting.Writer.TryWrite(line with { Skipped = Interlocked.Exchange(ref _skipped, 0) }))
+        {
+            Interlocked.Add(ref _waitingBytes, -line.Bytes);
+            Interlocked.Increment(ref _dropped);
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        _isStopping = true;
+        _waiting.Writer.TryComplete();
+#pragma warning disable VSTHRD003 // This object started it.
+        await _writing;
+#pragma warning restore VSTHRD003
+        _file?.Dispose();
+        await _floodLines.DisposeAsync();
+    }
+
+    private async Task WriteAllAsync()
+    {
+        ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
+        while (await _waiting.Reader.WaitToReadAsync())
+        {
+            int lines = 0;
+            while (batch.WrittenCount < BatchBytes && _waiting.Reader.TryRead(out AuditLine? line))
+            {
+                Format(batch, line);
+                Interlocked.Add(ref _waitingBytes, -line.Bytes);
+                lines++;
+            }
+
+            while (!TryWrite(batch.WrittenSpan))
+            {
+                if (!_settings.RefusesWhenFull || _isStopping)
+                {
+                    Interlocked.Add(ref _dropped, lines);
+                    break;
+                }
+
+                await Task.Delay(RetryInterval);
+            }
+
+            batch.ResetWrittenCount();
+        }
+    }
+
+    private bool TryWrite(ReadOnlySpan<byte> lines)
+    {
+        try
+        {
+            _file ??= Open();
+            if (_file.CanSeek && _file.Length > 0 && _file.Length + lines.Length > _settings.MaxFileBytes)
+            {
+                Rotate();
+            }
+
+            long before = _file.CanSeek ? _file.Length : 0;
+            try
+            {
+                _file.Write(lines);
+            }
+            catch (IOException) when (_file.CanSeek)
+            {
+                // A part of a line would make the next one unreadable.
+                _file.SetLength(before);
+                throw;
+            }
+
+            _isBroken = false;
+            return true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            if (!_isBroken)
+            {
+                SecurityLog.AuditFailed(_log, _settings.Path, e.Message);
+            }
+
+            _isBroken = true;
+            return false;
+        }
+    }
+
+    private FileStream Open()
+    {
+        // A pipe, such as /dev/stdout, cannot be appended to.
+        bool isFile = !File.Exists(_settings.Path) || !File.GetAttributes(_settings.Path).HasFlag(FileAttributes.Device);
+        FileStreamOptions options = new()
+        {
+            Mode = isFile ? FileMode.Append : FileMode.Open,
+            Access = FileAccess.Write,
+            Share = FileShare.Read,
+            BufferSize = 0
+        };
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        return new FileStream(_settings.Path, options);
+    }
+
+    private void Rotate()
+    {
+        _file!.Dispose();
+        _file = null;
+        for (int number = MaxOldFiles - 1; number >= 0; number--)
+        {
+            string from = number == 0 ? _settings.Path : $"{_settings.Path}.{number}";
+            if (File.Exists(from))
+            {
+                File.Move(from, $"{_settings.Path}.{number + 1}", overwrite: true);
+            }
+        }
+
+        _file = Open();
+    }
+
+    private static void FormatFlag(Utf8JsonWriter json, ReadOnlySpan<byte> name, bool? value)
+    {
+        if (value is { } known)
+        {
+            json.WriteBoolean(name, known);
+        }
+    }
+
+    private static void FormatKeys(Utf8JsonWriter json, IReadOnlyList<AuditedKeys> all)
+    {
+        if (all is [var only])
+        {
+            FormatOne(only);
+        }
+        else if (all.Count > 1)
+        {
+            json.WriteStartArray("keys"u8);
+            foreach (AuditedKeys one in all)
+            {
+                json.WriteStartObject();
+                FormatOne(one);
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+        }
+
+        void FormatOne(AuditedKeys one)
+        {
+            KeysJson.Write(json, one.Keys);
+            FormatFlag(json, "write"u8, one.IsWrite ? true : null);
+        }
+    }
+
+    private void Format(ArrayBufferWriter<byte> target, AuditLine line)
+    {
+        using (Utf8JsonWriter json = new(target, Json))
+        {
+            json.WriteStartObject();
+            json.WriteString("time"u8, line.Time.UtcDateTime);
+            json.WriteString("node"u8, _node);
+            json.WriteString("who"u8, line.Who);
+            FormatFlag(json, "token"u8, line.IsOfToken ? true : null);
+            json.WriteString("from"u8, line.From);
+            json.WriteString("action"u8, line.Action);
+            if (line.About is not null)
+            {
+                json.WriteString("about"u8, line.About);
+            }
+
+            FormatKeys(json, line.Keys);
+            json.WriteString("outcome"u8, line.Outcome);
+            FormatFlag(json, "succeeded"u8, line.Succeeded);
+            if (line.Revision > 0)
+            {
+                json.WriteNumber("revision"u8, line.Revision);
+            }
+
+            if (line.Skipped > 0)
+            {
+                json.WriteNumber("skipped"u8, line.Skipped);
+            }
+
+            json.WriteEndObject();
+        }
+
+        target.Write("\n"u8);
+    }
+}

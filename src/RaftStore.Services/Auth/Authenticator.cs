@@ -1,0 +1,193 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Node;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Auth;
+
+/// <summary>Finds out who sends a request: by a token, by a user name and password, or by the client's certificate.</summary>
+internal sealed class Authenticator(NodeHost host, Permissions permissions, Passwords passwords, ServerSettings settings)
+{
+    private const string CommonNameOid = "2.5.4.3";
+    private const string Bearer = "Bearer ";
+
+    /// <summary>How many tokens to remember.</summary>
+    private const int MaxKnown = 10_000;
+
+    private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
+
+    /// <summary>Tokens that were valid not long ago, with what made them so.</summary>
+    private readonly ConcurrentDictionary<string, KnownToken> _known = new(StringComparer.Ordinal);
+
+    /// <summary>Checks a name and a password.</summary>
+    public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, IPAddress? from)
+    {
+        Caller nobody = new(0, null, from);
+        if (permissions.Rules?.FindUser(user) is { } known && passwords.Remembers(known, password, from))
+        {
+            return (CallerOf(known, nobody), null);
+        }
+
+        // This node may not know a new user or password yet.
+        if (host.Replica is { } replica)
+        {
+            await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs);
+        }
+
+        AuthAccount? account = permissions.Rules?.FindUser(user);
+        return await passwords.CheckAsync(user, account, password, from) is { } wrong
+            ? (nobody with { Claimed = user }, wrong) : (CallerOf(account, nobody), null);
+    }
+
+    private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+
+    private static Caller CallerOf(AuthAccount? account, Caller nobody) => account is null
+        ? nobody : new Caller(account.Number, account.Name, nobody.From) { SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
+
+    /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
+    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller nobody, string encoded) => TryReadPair(encoded, out string user, out string password)
+        ? LogInAsync(user, password, nobody.From)
+        : new((nobody, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
+
+    /// <summary>The user that a client certificate names; <paramref name="nobody"/> if there is none.</summary>
+    public Caller Identify(Caller nobody, AuthView rules, X509Certificate2? certificate) =>
+        NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), nobody) : nobody;
+
+    /// <summary>Checks a token, with or without the Bearer prefix.</summary>
+    /// <param name="extendsLogin">True if a login lasts for <c>--login-ttl</c> after this use, as in etcd.</param>
+    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller nobody, AuthView? rules, string shown, bool extendsLogin)
+    {
+        ReadOnlySpan<char> token = (shown.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? shown.AsSpan(Bearer.Length) : shown).Trim();
+        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out KnownToken? known) || known.Rules != rules || known.ExpiresMs <= NowMs)
+        {
+            return FindAsync(nobody, token.ToString(), extendsLogin);
+        }
+
+        if (extendsLogin)
+        {
+            Extend(known);
+        }
+
+        return new((known.Caller with { From = nobody.From }, null));
+    }
+
+    /// <summary>Moves the end of a login through the log, in the background. It adds an eighth, so that most uses need no entry.</summary>
+    private void Extend(KnownToken known)
+    {
+        (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));
+        long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
+        if (extendedMs < nowMs + settings.LoginMs && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs)
+        {
+            _ = Task.Run(async () =>
+            {
+                LoginCommand command = LoginCommand.Extend(new Login(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
+                ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
+                if ((await host.Replica!.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
+                {
+                    Volatile.Write(ref known.ExtendedMs, extendedMs);
+                }
+            });
+        }
+    }
+
+    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller nobody, string token, bool extendsLogin)
+    {
+        if (host.Replica is not { } replica)
+        {
+            return (nobody, null);
+        }
+
+        // This node may not know a new token yet.
+        TokenHash hash = TokenHash.Of(token);
+        AuthView? rules = permissions.Rules;
+        AuthAccount? account = Find(hash, out long expiresMs);
+        Problem? unsure = null;
+        if (account is null)
+        {
+            unsure = Outcomes.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
+            rules = permissions.Rules;
+            account = Find(hash, out expiresMs);
+        }
+
+        if (account is null || rules is null)
+        {
+            return (nobody, rules is not { IsEnabled: true } ? null : unsure ?? Permissions.LoginEnded());
+        }
+
+        if (_known.Count >= MaxKnown)
+        {
+            _known.Clear();
+        }
+
+        Caller caller = CallerOf(account, nobody);
+        KnownToken known = _known[token] = new(rules, caller, hash.Value, expiresMs) { ExtendedMs = account.IsToken ? long.MaxValue : expiresMs };
+        if (extendsLogin)
+        {
+            Extend(known);
+        }
+
+        return (caller, null);
+    }
+
+    private static bool TryReadPair(string encoded, out string user, out string password)
+    {
+        byte[] bytes = new byte[encoded.Length];
+        string pair = Convert.TryFromBase64String(encoded.Trim(), bytes, out int length) ? Encoding.UTF8.GetString(bytes, 0, length) : "";
+        int colon = pair.IndexOf(':', StringComparison.Ordinal);
+        (user, password) = colon < 0 ? ("", "") : (pair[..colon], pair[(colon + 1)..]);
+        return colon >= 0;
+    }
+
+    /// <summary>Whose token that is; null for nobody's, or one that has ended.</summary>
+    private AuthAccount? Find(TokenHash hash, out long expiresMs)
+    {
+        expiresMs = 0;
+        if (permissions.Rules is not { } rules)
+        {
+            return null;
+        }
+
+        AuthAccount? account;
+        if (host.Replica?.View?.Table<LoginsView>().TryFind(hash.Value, out Login login) == true)
+        {
+            account = rules.Find(login.Account) is { } user && user.SecretRevision == login.SecretRevision ? user : null;
+            expiresMs = login.ExpiresMs;
+        }
+        else
+        {
+            account = rules.FindTokenByHash(hash.ToString());
+            expiresMs = account is { ExpiresMs: > 0 } ? account.ExpiresMs : long.MaxValue;
+        }
+
+        return expiresMs > NowMs ? account : null;
+    }
+
+    /// <summary>The common name in a certificate; null if there is none.</summary>
+    private string? NameIn(X509Certificate2? certificate)
+    {
+        if (certificate is null)
+        {
+            return null;
+        }
+
+        string name = _names.GetValue(certificate, static shown => shown.SubjectName.EnumerateRelativeDistinguishedNames()
+            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue() ?? "");
+        return name.Length > 0 ? name : null;
+    }
+
+    /// <summary>A valid token.</summary>
+    /// <param name="Rules">The users and tokens that made it valid. A change of them makes the node look again.</param>
+    private sealed record KnownToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
+    {
+        /// <summary>The end that this node has last proposed or seen. A machine's token is never extended.</summary>
+        public long ExtendedMs;
+    }
+}

@@ -1,0 +1,177 @@
+using System.Buffers.Text;
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Net;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.RegularExpressions;
+using System.Threading.RateLimiting;
+using Microsoft.AspNetCore.Identity;
+using Microsoft.Extensions.Options;
+using RaftStore.Kv.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Auth;
+
+/// <summary>Hashes and checks passwords. Each takes a processor for about a tenth of a second, so only one is worked on at a time.</summary>
+internal sealed partial class Passwords : IDisposable
+{
+    /// <summary>The longest password.</summary>
+    public const int MaxLength = 1024;
+
+    /// <summary>How many failures a minute one address may have for one user.</summary>
+    private const int MaxFailures = 10;
+
+    /// <summary>How many failures a minute one address may have in all.</summary>
+    private const int MaxAddressFailures = 100;
+
+    /// <summary>How many passwords of one address may wait, and how many addresses. These take turns.</summary>
+    private const int MaxWaiting = 1000;
+
+    /// <summary>The highest cost of a bcrypt hash: about a second. etcd's default is 10.</summary>
+    private const int MaxBcryptCost = 14;
+
+    private const int Iterations = 210_000;
+    private const int MaxRemembered = 10_000;
+
+    private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
+
+    private readonly PasswordHasher<string> _hasher = new(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
+    private readonly ConcurrencyLimiter _turns = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting });
+    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(MaxFailures);
+    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(MaxFailures);
+    private readonly PartitionedRateLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(MaxAddressFailures);
+    private readonly PartitionedRateLimiter<IPAddress> _addressTurns = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
+        address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }));
+
+    /// <summary>Passwords that were right, by the hash that each fits. A client that sends one with every request would otherwise have to wait each time. They
+    /// are stored as hashes with a key that only this process knows.</summary>
+    private readonly ConcurrentDictionary<string, UInt128> _right = new(StringComparer.Ordinal);
+
+    private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
+    private readonly Lazy<string> _nobodys;
+
+    /// <summary>Prepares to check passwords.</summary>
+    public Passwords() => _nobodys = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _turns.Dispose();
+        _failures.Dispose();
+        _misses.Dispose();
+        _addressFailures.Dispose();
+        _addressTurns.Dispose();
+    }
+
+    /// <summary>Reads a hash that a client of etcd's API has made: bcrypt's, in base64.</summary>
+    /// <returns>The hash, or why it is none.</returns>
+    public static (string? Hash, Problem? Problem) ReadBcrypt(string base64) =>
+        Base64.IsValid(base64) && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash && BcryptHash().Match(hash) is { Success: true } match
+        && int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture) is >= 4 and <= MaxBcryptCost
+            ? (hash, null) : (null, new Problem(ProblemType.InvalidRequest, $"hashedPassword must be a bcrypt hash of cost 4 to {MaxBcryptCost}, in base64."));
+
+    /// <summary>Hashes a new password.</summary>
+    /// <returns>The hash, or why there is none.</returns>
+    public async ValueTask<(string? Hash, Problem? Problem)> HashAsync(string password)
+    {
+        if (password.Length is 0 or > MaxLength)
+        {
+            return (null, new Problem(ProblemType.InvalidRequest, $"A password has 1 to {MaxLength} characters."));
+        }
+
+        using RateLimitLease turn = await _turns.AcquireAsync();
+        return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
+    }
+
+    /// <summary>True if a password was right not long ago, and still is. The quick answer would let anybody guess at full speed, so an address that has missed
+    /// too often always gets false, and must pass <see cref="CheckAsync"/>.</summary>
+    public bool Remembers(AuthAccount account, string password, IPAddress? from)
+    {
+        (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
+        if (!_right.TryGetValue(account.Secret, out UInt128 right))
+        {
+            return false;
+        }
+
+        bool isRight = right == DigestOf(password);
+        using RateLimitLease mayMiss = _misses.AttemptAcquire(who, permitCount: isRight ? 0 : 1);
+        using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
+        return isRight && mayMiss.IsAcquired && mayTry.IsAcquired;
+    }
+
+    /// <summary>Checks a password. It takes as long for a user who does not exist, or has no password.</summary>
+    /// <param name="account">The user; null if there is none with that name.</param>
+    /// <param name="from">Where the request comes from.</param>
+    /// <returns>Null if it is right.</returns>
+    public async ValueTask<Problem?> CheckAsync(string user, AuthAccount? account, string password, IPAddress? from)
+    {
+        IPAddress address = from ?? IPAddress.None;
+        (string, IPAddress) who = (user, address);
+        if (!AuthRecord.IsName(user) || password.Length > MaxLength)
+        {
+            return Wrong(address);
+        }
+
+        // The limits are checked after the wait, so that guesses cannot queue up past them.
+        using RateLimitLease place = await _addressTurns.AcquireAsync(address);
+        using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
+        if (!mayTryAny.IsAcquired)
+        {
+            return MustWait($"There were {MaxAddressFailures} wrong passwords from your address in a minute.");
+        }
+
+        using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
+        if (!mayTry.IsAcquired)
+        {
+            return MustWait($"There were {MaxFailures} wrong passwords in a minute.");
+        }
+
+        if (place.IsAcquired && account is not null && _right.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
+        {
+            return null;
+        }
+
+        using RateLimitLease? turn = place.IsAcquired ? await _turns.AcquireAsync() : null;
+        if (turn?.IsAcquired != true)
+        {
+            return TooBusy();
+        }
+
+        string hash = account?.Secret is { Length: > 0 } own and not AuthAccount.LockedSecret ? own : _nobodys.Value;
+        bool isRight = await Task.Run(() => account is { HasBcryptHash: true }
+            ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed);
+        if (!isRight || account is null || password.Length == 0)
+        {
+            _failures.AttemptAcquire(who).Dispose();
+            return Wrong(address);
+        }
+
+        if (_right.Count >= MaxRemembered)
+        {
+            _right.Clear();
+        }
+
+        _right[account.Secret] = DigestOf(password);
+        return null;
+    }
+
+    private static PartitionedRateLimiter<TKey> Limiter<TKey>(int maxFailures)
+        where TKey : notnull => PartitionedRateLimiter.Create<TKey, TKey>(key =>
+            RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions { PermitLimit = maxFailures, Window = Minute }));
+
+    [GeneratedRegex(@"^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}\z")]
+    private static partial Regex BcryptHash();
+
+    private static Problem TooBusy() => new(ProblemType.Overloaded, "Too many passwords are being checked. Try again, or log in once and use the token.");
+
+    private Problem Wrong(IPAddress address)
+    {
+        _addressFailures.AttemptAcquire(address).Dispose();
+        return new Problem(ProblemType.Unauthenticated, "The user name or the password is wrong.");
+    }
+
+    private UInt128 DigestOf(string password) => new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes(password))).Value;
+
+    private static Problem MustWait(string why) => new(ProblemType.RateLimited, why + " Wait for a minute.") { RetryAfterSeconds = 60 };
+}

@@ -1,0 +1,20 @@
+using RaftStore.Services.Audit;
+
+namespace RaftStore.Services.Auth;
+
+/// <summary>Who calls the service, with which right, and the deadline.</summary>
+/// <param name="Caller">Who calls.</param>
+/// <param name="Right">The right that they need: that of the route.</param>
+/// <param name="DeadlineMs">The latest time for an answer, on the node's clock in milliseconds. The node's own timeout applies as well, and starts when the
+/// service is called.</param>
+internal readonly record struct ServiceCall(Caller Caller, Right Right, long DeadlineMs = long.MaxValue)
+{
+    /// <summary>What a write requires in addition to its own conditions; null for nothing.</summary>
+    public WriteGuard? Guard { get; init; }
+
+    /// <summary>True to wait for a leader as etcd does: for the request timeout and two election timeouts, even if none is in sight.</summary>
+    public bool WaitsForLeader { get; init; }
+
+    /// <summary>Notes which keys the call is about, for the audit log; null if there is none.</summary>
+    public AuditEntry? Audit { get; init; }
+}

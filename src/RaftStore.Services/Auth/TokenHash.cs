@@ -1,0 +1,25 @@
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace RaftStore.Services.Auth;
+
+/// <summary>What the cluster stores of a token. Tokens are random and long, so nobody can find one by trying, and a fast hash is enough.</summary>
+/// <param name="digest">A hash of the token; its first half counts.</param>
+internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
+{
+    private const string Prefix = "rst_";
+
+    /// <summary>Half of the hash.</summary>
+    public UInt128 Value { get; } = BinaryPrimitives.ReadUInt128BigEndian(digest);
+
+    /// <summary>Makes a new token.</summary>
+    public static string NewToken() => Prefix + Convert.ToHexString(RandomNumberGenerator.GetBytes(32)).ToLowerInvariant();
+
+    /// <summary>The hash of a token.</summary>
+    public static TokenHash Of(string token) => new(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
+
+    /// <inheritdoc/>
+    public override string ToString() => Value.ToString("x32", CultureInfo.InvariantCulture);
+}

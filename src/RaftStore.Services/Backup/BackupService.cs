@@ -1,0 +1,78 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv;
+using RaftStore.Kv.Tables;
+using RaftStore.Node;
+using RaftStore.Node.Runtime;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Backup;
+
+/// <summary>Captures the state for the backups of every API, and limits how many are sent at a time.</summary>
+internal sealed class BackupService(NodeHost host, Permissions permissions, ServerSettings settings)
+{
+    /// <summary>How long a reader may stop reading. It is long, because the disk of a backup may hang and there are few of these streams.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+
+    /// <summary>Snapshots sent at a time. Each keeps old versions in memory, and a processor busy with checksums.</summary>
+    private const int MaxStreams = 2;
+
+    private int _streams;
+
+    /// <summary>Captures the state, and passes it to <paramref name="send"/>.</summary>
+    /// <returns>Null, or why nothing was sent.</returns>
+    public async ValueTask<Problem?> SendAsync(ServiceCall call, bool isStale, Func<CapturedState, Task> send)
+    {
+        try
+        {
+            return Interlocked.Increment(ref _streams) > MaxStreams
+                ? new Problem(ProblemType.Overloaded, $"This node is already sending {MaxStreams} snapshots. Ask another node, or try again later.")
+                : await CaptureAndSendAsync(host.Replica!, call, isStale, send);
+        }
+        catch (RevisionCompactedException)
+        {
+            return new Problem(ProblemType.Overloaded,
+                "The backup was cut off: what was overwritten meanwhile did not fit into --max-memory. Take it while less is written, or from a larger node.");
+        }
+        catch (KvInvariantException broken)
+        {
+            // The memory is corrupt, so every further answer could be wrong.
+            host.Fail(broken);
+            throw;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _streams);
+        }
+    }
+
+    private async ValueTask<Problem?> CaptureAndSendAsync(Replica replica, ServiceCall call, bool isStale, Func<CapturedState, Task> send)
+    {
+        long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
+        if ((isStale ? permissions.CheckCaughtUp() : Outcomes.OfRead(await replica.ConfirmReadAsync(deadlineMs))) is { } refused)
+        {
+            return refused;
+        }
+
+        using CapturedState? captured = await replica.CaptureAsync();
+        if (captured is null)
+        {
+            NodeStatus status = replica.Status;
+            return status.Divergence is not null ? Outcomes.Diverged() : status.Loading is not null ? Outcomes.Loading() : Outcomes.ShuttingDown();
+        }
+
+        if (Permissions.Check(call, captured.View.Table<AuthView>()) is { } forbidden)
+        {
+            return forbidden;
+        }
+
+        if (captured.View.AppliedIndex == 0)
+        {
+            return new Problem(ProblemType.NotCaughtUp, "This node has no data yet. Try again.");
+        }
+
+        await send(captured);
+        return null;
+    }
+}

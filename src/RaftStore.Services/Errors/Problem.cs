@@ -1,0 +1,35 @@
+namespace RaftStore.Services.Errors;
+
+/// <summary>An error answer.</summary>
+/// <param name="Type">What kind of error it is.</param>
+/// <param name="Detail">What happened and what to do, in a sentence or two.</param>
+internal sealed record Problem(ProblemType Type, string Detail)
+{
+    /// <summary>For 405: the methods that are allowed.</summary>
+    public string? Allow { get; init; }
+
+    /// <summary>For 412: the key's mod revision, or 0 if there is no such key; -1 for no <c>ETag</c>.</summary>
+    public long CurrentRevision { get; init; } = -1;
+
+    /// <summary>For a missing key: the revision that deleted it, if history still has it; otherwise 0.</summary>
+    public long DeletedRevision { get; init; }
+
+    /// <summary>The store's revision that the answer refers to: a key that is missing now may exist in a newer one. Null for this node's latest
+    /// revision.</summary>
+    public long? StoreRevision { get; init; }
+
+    /// <summary>True if an earlier try of the same write may have been applied.</summary>
+    public bool IsOutcomeUnknown { get; init; }
+
+    /// <summary>For 507: true if the write was refused before it reached the log, and not by the state machine.</summary>
+    public bool IsOfThisNode { get; init; }
+
+    /// <summary>For 429 and 503: how long the client should wait.</summary>
+    public int RetryAfterSeconds { get; init; } = 1;
+
+    /// <summary>For a caller who has not shown who they are: true if they have shown a token that is not valid.</summary>
+    public bool IsTokenInvalid { get; init; }
+
+    /// <summary>For a lock: what its holder calls itself; null if unknown.</summary>
+    public string? Owner { get; init; }
+}

@@ -1,0 +1,40 @@
+using System.Runtime.CompilerServices;
+using RaftStore.Node;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Keys;
+
+/// <summary>A write under way. Await it, once, for its <see cref="ChangeOutcome"/>.</summary>
+/// <param name="written">The replica's answer, once there is one.</param>
+/// <param name="refused">Why the write was not even proposed; null if it was.</param>
+/// <param name="audit">Receives the revision; null for none.</param>
+/// <remarks>An async method could do the same, but would allocate memory for each write.</remarks>
+internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null)
+{
+    /// <summary>Called by <c>await</c>.</summary>
+    public Awaiter GetAwaiter() => new(written.GetAwaiter(), refused, audit);
+
+    /// <summary>Used by <c>await</c>.</summary>
+    internal readonly struct Awaiter(ValueTaskAwaiter<WriteOutcome> written, Problem? refused, AuditEntry? audit) : ICriticalNotifyCompletion
+    {
+        /// <summary>True if there is an outcome.</summary>
+        public bool IsCompleted => written.IsCompleted;
+
+        /// <summary>The outcome.</summary>
+        public ChangeOutcome GetResult()
+        {
+#pragma warning disable VSTHRD002 // This is the awaiter: "await" calls it when there is a result.
+            WriteOutcome outcome = written.GetResult();
+#pragma warning restore VSTHRD002
+            audit?.NoteRevision(outcome.Result.Revision);
+            return new ChangeOutcome(outcome.Result, refused ?? Outcomes.OfWrite(outcome));
+        }
+
+        /// <inheritdoc/>
+        public void OnCompleted(Action continuation) => written.OnCompleted(continuation);
+
+        /// <inheritdoc/>
+        public void UnsafeOnCompleted(Action continuation) => written.UnsafeOnCompleted(continuation);
+    }
+}

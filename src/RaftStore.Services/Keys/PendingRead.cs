@@ -1,0 +1,60 @@
+using System.Runtime.CompilerServices;
+using RaftStore.Node;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Keys;
+
+/// <summary>A read under way. Await it, once, for its <see cref="ReadOutcome"/>.</summary>
+/// <remarks>An async method could do the same, but would allocate memory for each read.</remarks>
+internal readonly struct PendingRead
+{
+    private readonly StoreService? _store;
+    private readonly Problem? _refused;
+    private readonly ServiceCall _call;
+    private readonly ReadConstraints _terms;
+    private readonly ValueTask<RefusalReason> _recent;
+
+    /// <summary>A read that waits until this node is recent enough.</summary>
+    /// <param name="store">Has the state to read from.</param>
+    /// <param name="call">Who reads.</param>
+    /// <param name="terms">How recent the state must be.</param>
+    /// <param name="recent">Completes when this node is that recent, or cannot be.</param>
+    public PendingRead(StoreService store, in ServiceCall call, in ReadConstraints terms, ValueTask<RefusalReason> recent)
+    {
+        _store = store;
+        _call = call;
+        _terms = terms;
+        _recent = recent;
+    }
+
+    /// <summary>A refused read.</summary>
+    public PendingRead(Problem refused) => _refused = refused;
+
+    /// <summary>Called by <c>await</c>.</summary>
+    public Awaiter GetAwaiter() => new(this);
+
+    /// <summary>Used by <c>await</c>.</summary>
+    internal readonly struct Awaiter(PendingRead read) : ICriticalNotifyCompletion
+    {
+        private readonly PendingRead _read = read;
+
+        /// <summary>True if there is an outcome.</summary>
+        public bool IsCompleted => _read._recent.IsCompleted;
+
+        /// <summary>The outcome.</summary>
+        public ReadOutcome GetResult()
+        {
+#pragma warning disable VSTHRD002 // This is the awaiter: "await" calls it when there is a result.
+            RefusalReason refusal = _read._recent.GetAwaiter().GetResult();
+#pragma warning restore VSTHRD002
+            return _read._refused is { } refused ? ReadOutcome.Refused(refused) : _read._store!.EndRead(_read._call, _read._terms, refusal);
+        }
+
+        /// <inheritdoc/>
+        public void OnCompleted(Action continuation) => _read._recent.GetAwaiter().OnCompleted(continuation);
+
+        /// <inheritdoc/>
+        public void UnsafeOnCompleted(Action continuation) => _read._recent.GetAwaiter().UnsafeOnCompleted(continuation);
+    }
+}

@@ -1,0 +1,478 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
+using RaftStore.Node;
+using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Watches;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Leases;
+using RaftStore.Services.Limits;
+using RaftStore.Services.Memory;
+using RaftStore.Services.Watches;
+
+namespace RaftStore.Services.Keys;
+
+/// <summary>Reads and writes for every API. An API parses a request, calls this from any thread, and writes the answer; permissions, limits, consistency and
+/// timeouts are decided here. Needs a node of a formed cluster.</summary>
+internal sealed class StoreService(NodeHost host, Permissions permissions, ClientLimits limits, NodeQuota quota, ServerSettings settings)
+{
+    /// <summary>How long a transaction may always be, in bytes.</summary>
+    private const int TransactionBytes = 4 << 20;
+
+    /// <summary>Room for the keys of a transaction with the longest value. With it, the command still fits into a log entry.</summary>
+    private const int TransactionRoomBytes = 16 << 10;
+
+    /// <summary>How long a write waits for the latest rules, in milliseconds. A new cluster gets them just after its first election.</summary>
+    private const int UpgradeTimeoutMs = 2000;
+
+    private const int UpgradePollMs = 10;
+
+    private readonly WatchHub _watches = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
+
+    private LeaseRenewals? _renewals;
+
+    /// <summary>The node's memory for responses.</summary>
+    public MemoryLimiter Responses => host.Budget.Responses;
+
+    /// <summary>The longest value that this node accepts now: its own limit or the cluster's, whichever is lower.</summary>
+    public int MaxValueBytes => Math.Min(settings.MaxValueBytes, View?.Limits.MaxValueBytes ?? int.MaxValue);
+
+    private Replica Replica => host.Replica!;
+
+    /// <summary>The latest state on this node; null while it loads a snapshot.</summary>
+    private KvView? View => Replica.View;
+
+    /// <summary>When a call that begins now times out, on the node's clock in milliseconds.</summary>
+    private long TimeoutMs => host.Clock.NowMs + settings.RequestTimeoutMs;
+
+    /// <summary>Waits until this node is as recent as the read requires, and returns the state to read from.</summary>
+    /// <param name="resumeOn">The thread on which the caller continues.</param>
+    public PendingRead ReadAsync(ServiceCall call, ReadConstraints terms, ResumeOn resumeOn = ResumeOn.ThreadPool)
+        => new(this, call, terms, BecomeRecentAsync(call, terms, resumeOn));
+
+    /// <summary>Returns the state to read from once this node is as recent as the read requires.</summary>
+    /// <param name="refusal">Why this node did not become so recent.</param>
+    public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints terms, RefusalReason refusal)
+    {
+        if (!terms.IsStale && refusal == RefusalReason.None)
+        {
+            permissions.NoteCaughtUp();
+        }
+
+        long revision = View?.Revision ?? 0;
+        return refusal == RefusalReason.TimedOut && terms.MinRevision > revision
+            ? ReadOutcome.Refused(new Problem(ProblemType.Timeout,
+                $"This node did not reach revision {terms.MinRevision} in time; it is at {revision}. Ask another node, or try again."))
+            : Outcomes.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, terms);
+    }
+
+    /// <summary>False if the caller has lost the permission to read a range, such as in the middle of a long response.</summary>
+    public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
+        || (Permissions.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
+
+    /// <summary>Says where the node's memory is.</summary>
+    /// <param name="bodyBytes">Bodies of HTTP requests that are arriving.</param>
+    public MemoryUsage MeasureMemory(long bodyBytes)
+    {
+        MemoryBudget budget = host.Budget;
+        (long usedBytes, long reclaimableBytes) = Replica.StoreMemory;
+        long historyBytes = View is { UsedBytes: > 0 } view ? (long)(usedBytes * Math.Min(1, (double)view.HistoryBytes / view.UsedBytes)) : 0;
+        return new MemoryUsage(Environment.WorkingSet, budget.TotalBytes,
+        [
+            ("state", usedBytes - historyBytes), ("history", historyBytes), ("reclaimable", reclaimableBytes), ("log", Replica.Status.LogMemoryBytes),
+            ("requests", budget.Requests.UsedBytes + bodyBytes), ("responses", budget.Responses.UsedBytes),
+            ("watches", budget.Watches.UsedBytes + _watches.BacklogBytes),
+        ]);
+    }
+
+    /// <summary>Deletes a range, and returns its items as they were. The caller must dispose of the outcome.</summary>
+    public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCall call, KeyRange range)
+    {
+        using KvReader? before = Replica.OpenReader();
+        return WithReader(await WriteAsync(call, new DeleteRangeCommand(range, wantsPrevious: true)), before);
+    }
+
+    /// <summary>Sends a command to the cluster and waits for its outcome, or refuses it.</summary>
+    /// <param name="command">What to do, with its conditions.</param>
+    /// <param name="resumeOn">The thread on which the caller continues.</param>
+    public PendingChange WriteAsync<TCommand>(ServiceCall call, TCommand command, ResumeOn resumeOn = ResumeOn.ThreadPool)
+        where TCommand : IKvCommand, allows ref struct
+    {
+        return Check(command) is { } refused
+            ? new PendingChange(default, refused)
+            : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes > 0, resumeOn), audit: call.Audit);
+    }
+
+    /// <summary>Counts a lease's time to live from now on.</summary>
+    public async ValueTask<ChangeOutcome> RenewLeaseAsync(ServiceCall call, long id)
+    {
+        if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
+        {
+            // This node may not know the lease yet, or a new right.
+            Problem? refused = Outcomes.BeforeWrite(await Replica.ConfirmReadAsync(DeadlineOf(call)))
+                ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
+
+            // An idempotency key may still have its first result, though the lease is gone.
+            if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
+            {
+                return new ChangeOutcome(default, refused);
+            }
+        }
+
+        if (call.Guard is null)
+        {
+            // Rights are checked above and not by the state machine, so that one entry can renew the leases of many callers.
+            _renewals ??= new LeaseRenewals(async ids => await WriteAsync(new ServiceCall(Caller.Cluster, Right.Known), new RenewLeasesCommand(ids)));
+            return await _renewals.RenewAsync(id);
+        }
+
+        ChangeOutcome alone = await WriteAsync(call, new RenewLeasesCommand([id]));
+        return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], Outcomes.OfResult(alone.Result.Parts[0])) : alone;
+    }
+
+    /// <summary>Whether somebody may hold a lock, by the newest rules that this node knows.</summary>
+    public bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
+        || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.PermissionsOf(caller.Account));
+
+    /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log. The caller
+    /// must dispose of the outcome.</summary>
+    /// <param name="isStale">True if such a read need not be linearizable.</param>
+    /// <param name="uncountedBytes">How much of its encoding does not count towards <see cref="CheckTransactionAsync"/>.</param>
+    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
+    {
+        if (Check(transaction) is { } refused)
+        {
+            return new ChangeOutcome(default, refused);
+        }
+
+        ReadOnlyMemory<byte> command = transaction.Encode();
+        if (await CheckTransactionAsync(command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0)) is { } tooLong)
+        {
+            return new ChangeOutcome(default, tooLong);
+        }
+
+        if (!transaction.OnlyReads || call.Guard?.Lock is not null)
+        {
+            using KvReader? before = Replica.OpenReader();
+            PendingChange written = new(ProposeAsync(call, command, transaction.ValueBytes > 0, ResumeOn.ThreadPool), audit: call.Audit);
+            return Noted(WithReader(await written, before));
+        }
+
+        using ReadOutcome read = await ReadAsync(call, new ReadConstraints(IsStale: isStale) { ReadsKeys = true });
+        if (read.Problem is not null)
+        {
+            return new ChangeOutcome(default, read.Problem);
+        }
+
+        KvResult result = read.Reader!.Read(transaction);
+        return Noted(WithReader(new ChangeOutcome(result, Outcomes.OfResult(result)), read.Reader));
+
+        ChangeOutcome Noted(ChangeOutcome outcome)
+        {
+            call.Audit?.Succeeded = outcome.Problem is null ? outcome.Result.Status == KvStatus.Done : null;
+            return outcome;
+        }
+    }
+
+    /// <summary>Checks a transaction's length: it may be as long as the longest value, but always 4 MiB.</summary>
+    /// <returns>Null if it is not too long.</returns>
+    public async ValueTask<Problem?> CheckTransactionAsync(long bytes)
+    {
+        if (bytes <= TransactionBytes || await CheckValueAsync(bytes - TransactionRoomBytes) is not { } refused)
+        {
+            return null;
+        }
+
+        return refused.Type != ProblemType.ValueTooLarge ? refused : new Problem(ProblemType.ValueTooLarge,
+            $"The transaction is longer than {Math.Max(TransactionBytes, MaxValueBytes + TransactionRoomBytes)} bytes. Split it.");
+    }
+
+    /// <summary>Begins a watch.</summary>
+    /// <param name="after">It reports the changes after this revision; null to begin after everything that was read or written so far.</param>
+    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCall call, WatchQuery query, long? after)
+    {
+        ReadOutcome read = await ReadAsync(call, new ReadConstraints(IsStale: after is not null));
+        if (read.View is not { } view || read.Problem is not null)
+        {
+            return (null, read.Problem);
+        }
+
+        AuthView rules = view.Table<AuthView>();
+        AccountPermissions rights = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.RightsBy(rules);
+        if (!view.MayRead(query.Keys) || !rights.IsAuthenticated)
+        {
+            call.Audit?.Write(ProblemType.Forbidden.Name);
+            throw new AccessDeniedException(rights.IsAuthenticated);
+        }
+
+        call.Audit?.Write("ok");
+        long first = view.WatchableRevision;
+        if (after < first - 1)
+        {
+            return (null, new Problem(ProblemType.Compacted,
+                $"The changes before revision {first} have been compacted. Read the present values, then watch from revision {first} or later.")
+            {
+                StoreRevision = view.Revision,
+            });
+        }
+
+        return limits.TakeWatch(ClientId.Of(call.Caller)) is { } place
+            ? (new WatchStream(host, _watches, query, after ?? view.Revision, view, call.Caller, place), null)
+            : (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
+    }
+
+    /// <summary>Changes the cluster's settings and reads them back.</summary>
+    public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCall call, IReadOnlyList<KvSettingChange> changes)
+    {
+        if (!await WaitForRulesAsync(changes.Select(change => change.Setting.RulesFor(change.Value)).Append(RulesVersion.V1).Max()))
+        {
+            return ReadOutcome.Refused(Outcomes.NotSupportedByAll);
+        }
+
+        if ((await WriteAsync(call, new SettingsCommand(changes))).Problem is { } refused)
+        {
+            return ReadOutcome.Refused(refused);
+        }
+
+        // A leader with an older build does not tell this node what to wait for. A linearizable read makes it catch up.
+        ReadOutcome after = await ReadAsync(call, default);
+        return after.Problem is null
+            ? after : ReadOutcome.Refused(
+            new Problem(ProblemType.Timeout, "The settings are changed, but this node could not read them back in time. Ask for them again."));
+    }
+
+    /// <summary>Raises the revision above all that another store can have given out, and compacts all history.</summary>
+    /// <param name="aboveRevision">The last revision that is known of that store.</param>
+    public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCall call, long aboveRevision)
+    {
+        ReadOutcome read = await ReadAsync(call, default);
+        if (read.Problem is not null)
+        {
+            return new ChangeOutcome(default, read.Problem);
+        }
+
+        if (read.View!.Rules < RulesVersion.V2)
+        {
+            return new ChangeOutcome(default, Outcomes.NotSupportedByAll);
+        }
+
+        // A repeated request makes another command, because the clock has moved. So it bumps again, which does no harm.
+        call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
+        long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        return HistoryFork.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= HistoryFork.MaxRequested
+            ? await WriteAsync(call, new BumpRevisionCommand(revision))
+            : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, HistoryFork.TooHigh));
+    }
+
+    /// <summary>Checks a value's length before the value is there. If this node knows a lower limit than the value needs, it confirms a read and checks
+    /// again: it may be behind, and the cluster may allow more by now.</summary>
+    /// <returns>Null if the value is not too long.</returns>
+    public async ValueTask<Problem?> CheckValueAsync(long valueBytes)
+    {
+        if (valueBytes <= MaxValueBytes)
+        {
+            return null;
+        }
+
+        if (valueBytes <= settings.MaxValueBytes && Outcomes.BeforeWrite(await Replica.ConfirmReadAsync(TimeoutMs)) is { } unsure)
+        {
+            return unsure;
+        }
+
+        await WaitForRulesAsync(RulesVersion.V1);
+        return valueBytes <= MaxValueBytes ? null : ValueTooLong();
+    }
+
+    private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
+    {
+        AccountPermissions rights = caller.RightsBy(view.Table<AuthView>());
+        return !rights.IsAuthenticated ? Permissions.LoginEnded()
+            : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
+            : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
+    }
+
+    /// <summary>Adds a reader for the deferred parts of a result.</summary>
+    /// <param name="before">A reader from before the command, which has kept what they need in memory.</param>
+    private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
+    {
+        if (outcome.Problem is not null || !outcome.Result.HasDeferred)
+        {
+            return outcome;
+        }
+
+        return Replica.OpenReader(ReaderKind.Client, before) is { } reader
+            ? outcome with { Reader = reader } : outcome with { Problem = Outcomes.OfResult(outcome.Result.LimitTo(0)) };
+    }
+
+    private Problem? Check<TCommand>(in TCommand command)
+        where TCommand : IKvCommand, allows ref struct
+    {
+        // The cluster's own limits are checked where the command is applied: this node may not know the latest ones.
+        return command.HasValidKeys
+            ? (command.ValueBytes <= settings.MaxValueBytes ? null : ValueTooLong())
+            : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
+    }
+
+    /// <summary>Proposes a command, unless a member could not read it, or this node has no room for it.</summary>
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
+        View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
+
+    private async ValueTask<WriteOutcome> ProposeIfSupportedAsync(ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues) =>
+        await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ResumeOn.ThreadPool)
+            : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
+
+    /// <summary>Waits a moment for some rules. While nothing has been written, it waits for the latest: their defaults are those of a new cluster.</summary>
+    /// <returns>False if the rules in force are older than <paramref name="needed"/>.</returns>
+    private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
+    {
+        long endMs = host.Clock.NowMs + UpgradeTimeoutMs;
+        while (View is { } view && view.Rules < (view.Revision == 1 ? RulesVersion.Latest : needed) && host.Clock.NowMs < endMs)
+        {
+            await Task.Delay(UpgradePollMs);
+        }
+
+        return (View?.Rules ?? RulesVersion.V1) >= needed;
+    }
+
+    /// <summary>Proposes a command, unless it has values and is beyond this node's quota.</summary>
+    private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
+        hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
+            ? ProposeIfRoomAsync(call, command) : ProposeAsync(call, command, resumeOn);
+
+    private async ValueTask<WriteOutcome> ProposeIfRoomAsync(ServiceCall call, ReadOnlyMemory<byte> command) => await quota.EnforceAsync(command.Length)
+        ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default) : await ProposeAsync(call, command, ResumeOn.ThreadPool);
+
+    /// <summary>Proposes a command for a caller. The state machine checks their rights when it applies the command.</summary>
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ResumeOn resumeOn)
+    {
+        ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
+        if (call.Audit is { } audit)
+        {
+            // What a command must ask for are the keys that it is about.
+            KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.All, revision: 0));
+        }
+
+        if (!call.Caller.IsKnown)
+        {
+            return Replica.WriteAsync(guarded, DeadlineOf(call), resumeOn, call.WaitsForLeader);
+        }
+
+        ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(call.Caller.Account, guarded.Span);
+        return MayPropose(call.Caller, guarded)
+            ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
+    }
+
+    /// <summary>Keeps out of the log what the caller may not do. This node may not know of a new right yet, so it asks the cluster first.</summary>
+    private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCall call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
+    {
+        RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
+        return unsure != RefusalReason.None ? new WriteOutcome(WriteCertainty.NotApplied, unsure, default)
+            : MayPropose(call.Caller, command) ? await Replica.WriteAsync(acting, DeadlineOf(call))
+            : new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(KvStatus.Forbidden, View?.Revision ?? 0, 0, 0, null));
+    }
+
+    private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
+        permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.PermissionsOf(caller.Account));
+
+    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
+
+    private ValueTask<RefusalReason> BecomeRecentAsync(in ServiceCall call, in ReadConstraints terms, ResumeOn resumeOn)
+    {
+        return terms.MinRevision > (View?.Revision ?? 0)
+            ? WaitForRevisionAsync(terms.MinRevision, terms.IsStale, DeadlineOf(call))
+            : terms.IsStale ? ValueTask.FromResult(RefusalReason.None) : Replica.ConfirmReadAsync(DeadlineOf(call), resumeOn, call.WaitsForLeader);
+    }
+
+    private async ValueTask<RefusalReason> WaitForRevisionAsync(long revision, bool isStale, long deadlineMs)
+    {
+        RefusalReason refusal = isStale ? RefusalReason.None : await Replica.ConfirmReadAsync(deadlineMs);
+        return refusal == RefusalReason.None ? await Replica.WaitForRevisionAsync(revision, deadlineMs) : refusal;
+    }
+
+    private Problem ValueTooLong()
+    {
+        int max = MaxValueBytes;
+        string limit = max == settings.MaxValueBytes ? "--value-limit of this node" : "the cluster's setting valueBytesMax";
+        return new Problem(ProblemType.ValueTooLarge, $"The value is longer than {max} bytes ({limit}).");
+    }
+
+    private ReadOutcome TakeView(in ServiceCall call, in ReadConstraints terms)
+    {
+        long stalenessMs = -1;
+        if (terms.IsStale)
+        {
+            // Take the time before the view, so that the view is at least as fresh as the answer says.
+            long freshAsOfMs = Replica.Status.FreshAsOfMs;
+            stalenessMs = freshAsOfMs < 0 ? ReadOutcome.UnknownAge : Math.Max(0, host.Clock.NowMs - freshAsOfMs);
+        }
+
+        KvReader? reader = terms.ReadsKeys ? Replica.OpenReader() : null;
+        KvView? view = terms.ReadsKeys ? reader?.View : View;
+        Problem? problem = terms.IsStale && permissions.CheckCaughtUp() is { } unknown ? unknown
+            : terms.MaxStalenessMs is { } maxMs && stalenessMs > maxMs ? TooStale(stalenessMs, maxMs)
+            : view is null ? Outcomes.Loading()
+            : terms.Revision is { } revision ? (terms.Continues ? CheckContinued(view, revision, terms.IsStale) : CheckPast(view, revision, terms.IsStale))
+            : null;
+        if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null))
+        {
+            AccountPermissions rights = rules.PermissionsOf(call.Caller.Account);
+            problem = Permissions.Check(call, rules) ?? problem;
+            view = view.For(call.Audit?.Telling(rights, view.Revision) ?? rights);
+            reader?.Restrict(view);
+        }
+
+        if (problem is not null)
+        {
+            reader?.Dispose();
+        }
+
+        return new ReadOutcome(view, problem) { StalenessMs = stalenessMs, Reader = problem is null ? reader : null };
+    }
+
+    private static Problem TooStale(long stalenessMs, long maxMs)
+    {
+        string age = stalenessMs == ReadOutcome.UnknownAge ? "has not heard from a leader yet" : $"may be {stalenessMs} ms behind";
+        return new Problem(ProblemType.TooStale, $"This node {age}, but max_staleness allows only {maxMs} ms. Ask another node, or try again.");
+    }
+
+    private static Problem? CheckPast(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
+    {
+        RevisionReadability.Readable => null,
+        RevisionReadability.Compacted => new Problem(ProblemType.Compacted,
+            $"Revision {revision} has been compacted. The oldest one left is {view.CompactedRevision}.")
+        {
+            StoreRevision = view.Revision,
+        },
+        RevisionReadability.Future => new Problem(
+            ProblemType.FutureRevision,
+            isStale
+                ? $"This node is only at revision {view.Revision}. Use min_revision to wait for a later one."
+                : $"The store is only at revision {view.Revision}.")
+        {
+            StoreRevision = view.Revision,
+        },
+        _ => throw new ArgumentOutOfRangeException(nameof(revision), revision, "Unknown readability."),
+    };
+
+    /// <summary>Checks that a list can continue at the revision of its first page.</summary>
+    /// <returns>Null if it can.</returns>
+    private static Problem? CheckContinued(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
+    {
+        RevisionReadability.Readable => null,
+        RevisionReadability.Compacted => new Problem(ProblemType.Compacted,
+            $"The list was at revision {revision}, but history now begins at {view.CompactedRevision}. Start again without the cursor."),
+        _ => isStale
+            ? new Problem(ProblemType.NotCaughtUp,
+                $"The list is at revision {revision}, but this node is only at {view.Revision}. Try again, or ask for a linearizable read.")
+            : new Problem(ProblemType.InvalidCursor,
+                $"The cursor belongs to revision {revision}, but the store is only at {view.Revision}. The cursor comes from another cluster."),
+    };
+}

@@ -1,0 +1,80 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+
+namespace RaftStore.Services.Leases;
+
+/// <summary>Renews leases, many in one entry: those that arrive while others are being renewed go together in the next one.</summary>
+/// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns a part for each.</param>
+internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync)
+{
+    /// <summary>The next entry leaves after this time, even if the one before has no answer yet: that may take until its deadline.</summary>
+    private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _gate = new();
+    private readonly Queue<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> _waiting = new();
+    private bool _isSending;
+
+    /// <summary>Renews a lease.</summary>
+    /// <returns>Its terms in <see cref="KvResult.Lease"/>, or why it was not renewed.</returns>
+    public Task<ChangeOutcome> RenewAsync(long id)
+    {
+        TaskCompletionSource<ChangeOutcome> caller = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        lock (_gate)
+        {
+            _waiting.Enqueue((id, caller));
+            if (_isSending)
+            {
+                return caller.Task;
+            }
+
+            _isSending = true;
+        }
+
+        _ = SendAsync();
+        return caller.Task;
+    }
+
+    private async Task SendAsync()
+    {
+        while (Take() is { Count: > 0 } batch)
+        {
+            await Task.WhenAny(SendAsync(batch), Task.Delay(LongestWait));
+        }
+    }
+
+    private List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> Take()
+    {
+        lock (_gate)
+        {
+            List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> batch = [];
+            while (batch.Count < RenewLeasesCommand.MaxCount && _waiting.TryDequeue(out (long Id, TaskCompletionSource<ChangeOutcome> Caller) next))
+            {
+                batch.Add(next);
+            }
+
+            _isSending = batch.Count > 0;
+            return batch;
+        }
+    }
+
+    private async Task SendAsync(List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> batch)
+    {
+        try
+        {
+            ChangeOutcome outcome = await renewAsync([.. batch.Select(renewal => renewal.Id)]);
+            for (int i = 0; i < batch.Count; i++)
+            {
+                KvResult result = outcome.Problem is null ? outcome.Result.Parts[i] : default;
+                batch[i].Caller.SetResult(new ChangeOutcome(result, outcome.Problem ?? Outcomes.OfResult(result)));
+            }
+        }
+        catch (Exception exception)
+        {
+            // Each caller reports it, as any other unexpected error.
+            batch.ForEach(renewal => renewal.Caller.TrySetException(exception));
+        }
+    }
+}

@@ -1,0 +1,118 @@
+using System.Threading.RateLimiting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Limits;
+
+/// <summary>What one client may take of this node, so that others get their share. The limiters forget idle clients by themselves.</summary>
+internal sealed class ClientLimits(ServerSettings settings) : IDisposable
+{
+    /// <summary>Tokens are added this often, so that a client is not blocked for a whole second.</summary>
+    private const int PeriodMs = 100;
+
+    /// <summary>An HTTP/2 stream whose body never ends takes about 6 KiB for 5 to 15 s, even if it is refused. So this is 45 MiB at most.</summary>
+    private const int StrangerStreamsPerSecond = 500;
+
+    private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
+    private readonly PartitionedRateLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit));
+    private readonly PartitionedRateLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
+    private readonly PartitionedRateLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
+    private readonly PartitionedRateLimiter<ClientId> _strangers = Make(StrangerStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
+
+    /// <summary>True if the bytes of each connection must be counted.</summary>
+    public bool CountsBytes => _bytes is not null;
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _requests?.Dispose();
+        _bytes?.Dispose();
+        _connections?.Dispose();
+        _watches?.Dispose();
+        _strangers.Dispose();
+    }
+
+    /// <summary>Counts a request.</summary>
+    /// <returns>Null if the client may send it now.</returns>
+    public Problem? TakeRequest(ClientId client)
+    {
+        if (_bytes is not null && !Has(_bytes, client, permits: 0))
+        {
+            return new Problem(ProblemType.RateLimited, "This client sends and receives more bytes per second than --byte-rate-limit allows. Slow down.");
+        }
+
+        return _requests is null || Has(_requests, client, permits: 1)
+            ? null : new Problem(ProblemType.RateLimited, "This client sends more requests per second than --rate-limit allows. Slow down.");
+    }
+
+    /// <summary>Counts an HTTP/2 stream of somebody who has not shown who they are.</summary>
+    /// <returns>False if their address opens too many.</returns>
+    public bool TakeStrangerStream(ClientId client) => Has(_strangers, client, permits: 1);
+
+    /// <summary>Counts what a client has sent or received. It may be more than the client had left; then it must wait until that is made up for.</summary>
+    public void CountBytes(ClientId client, long bytes)
+    {
+        if (bytes > 0)
+        {
+            _bytes?.AttemptAcquire(client, (int)Math.Min(bytes, int.MaxValue)).Dispose();
+        }
+    }
+
+    /// <summary>Counts an open connection until the result is disposed of.</summary>
+    /// <returns>Null if there are too many.</returns>
+    public IDisposable? TakeConnection(ClientId client) => Take(_connections, client);
+
+    /// <summary>Counts a watch until the result is disposed of.</summary>
+    /// <returns>Null if there are too many.</returns>
+    public IDisposable? TakeWatch(ClientId client) => Take(_watches, client);
+
+    private static PartitionedRateLimiter<ClientId>? Make(long limit, Func<int, RateLimiter> make) => limit == 0
+        ? null : PartitionedRateLimiter.Create<ClientId, ClientId>(client => RateLimitPartition.Get(client, _ => make((int)limit)));
+
+    private static ConcurrencyLimiter AtATime(int limit) => new(new ConcurrencyLimiterOptions { PermitLimit = limit, QueueLimit = 0 });
+
+    private static TokenBucketRateLimiterOptions PerSecond(int limit)
+    {
+        int perPeriod = Math.Max(1, (int)((long)limit * PeriodMs / 1000));
+        return new TokenBucketRateLimiterOptions
+        {
+            TokenLimit = limit,
+            TokensPerPeriod = perPeriod,
+            ReplenishmentPeriod = TimeSpan.FromSeconds((double)perPeriod / limit),
+            QueueLimit = 0,
+            AutoReplenishment = true,
+        };
+    }
+
+    private static bool Has(PartitionedRateLimiter<ClientId> limiter, ClientId client, int permits)
+    {
+        using RateLimitLease lease = limiter.AttemptAcquire(client, permits);
+        return lease.IsAcquired;
+    }
+
+    private static IDisposable? Take(PartitionedRateLimiter<ClientId>? limiter, ClientId client)
+    {
+        if (limiter is null)
+        {
+            return NoLimit.Instance;
+        }
+
+        RateLimitLease lease = limiter.AttemptAcquire(client);
+        if (lease.IsAcquired)
+        {
+            return lease;
+        }
+
+        lease.Dispose();
+        return null;
+    }
+
+    private sealed class NoLimit : IDisposable
+    {
+        public static readonly NoLimit Instance = new();
+
+        public void Dispose()
+        {
+        }
+    }
+}

@@ -1,0 +1,58 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Node;
+using RaftStore.Node.Runtime;
+using RaftStore.Services.Auth;
+
+namespace RaftStore.Services.Limits;
+
+/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node must apply whatever the others accept. So when it is full, it
+/// makes the whole cluster read-only, until an operator ends that.</summary>
+internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
+{
+    /// <summary>How often to compare. What the other nodes accept in this time goes beyond the quota.</summary>
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+
+    private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
+
+    /// <summary>True if the store as this node knows it, and that many more bytes, are beyond the quota.</summary>
+    public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
+
+    /// <summary>Checks <see cref="IsExceeded"/> again on the newest state, since somebody may just have made room, and makes a full store read-only.</summary>
+    /// <returns>True if this node must refuse the bytes. False if they may fit, or if the store is read-only: then the state machine decides, which knows
+    /// the branch that a transaction takes, and whether a write is a repetition.</returns>
+    public async Task<bool> EnforceAsync(int moreBytes)
+    {
+        Replica replica = host.Replica!;
+        if (await replica.ConfirmReadAsync(DeadlineMs) != RefusalReason.None || !IsExceeded(moreBytes)
+            || replica.View is not { Limits.IsReadOnly: false } view)
+        {
+            return false;
+        }
+
+        // One value that is far too long must not stop everybody's writes.
+        if (!new QuotaUse(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
+        {
+            return true;
+        }
+
+        StartupLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
+        ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
+        return (await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
+    }
+
+    /// <summary>Enforces the quota against writes through other nodes, until cancelled.</summary>
+    public async Task RunAsync(CancellationToken stoppingToken)
+    {
+        using PeriodicTimer timer = new(Interval);
+        while (settings.QuotaBytes > 0 && await timer.WaitForNextTickAsync(stoppingToken))
+        {
+            if (IsExceeded(moreBytes: 0) && host.Replica!.View is { Limits.IsReadOnly: false })
+            {
+                await EnforceAsync(moreBytes: 0);
+            }
+        }
+    }
+}

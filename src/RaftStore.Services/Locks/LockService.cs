@@ -1,0 +1,168 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+
+namespace RaftStore.Services.Locks;
+
+/// <summary>Takes locks for callers, and waits in the queue for them. Any thread.</summary>
+internal sealed class LockService(NodeHost host, StoreService store) : IDisposable
+{
+    /// <summary>How often the next in the queue looks whether the lock is free, in milliseconds.</summary>
+    private const int NextLooksMs = 5;
+
+    /// <summary>How often the others look.</summary>
+    private const int OthersLookMs = 250;
+
+    private readonly CancellationTokenSource _stopping = new();
+
+    /// <summary>From now on nobody waits: the process is about to end.</summary>
+    public void BeginStopping() => _stopping.Cancel();
+
+    /// <inheritdoc/>
+    public void Dispose() => _stopping.Dispose();
+
+    /// <summary>Takes a lock.</summary>
+    /// <param name="request">What to take; this method decides about ticket and waiting.</param>
+    /// <param name="waitMs">How long to wait for the lock.</param>
+    /// <param name="caller">Cancelled when the caller has gone: then it leaves the queue.</param>
+    /// <returns>The claim that holds the lock, or why there is none.</returns>
+    public async ValueTask<(LockClaim? Claim, Problem? Problem)> AcquireAsync(
+        ServiceCall call, AcquireLockCommand request, long waitMs, CancellationToken caller)
+    {
+        long endMs = host.Clock.NowMs + waitMs;
+
+        bool isOnce = call.Guard?.OnceKey is not null;
+        if (isOnce)
+        {
+            // What this records decides for every repetition. The claim may be over by then.
+            ChangeOutcome first = await store.WriteAsync(call, request with { Waits = waitMs > 0 });
+            if (first.Problem is { } used)
+            {
+                return (null, used);
+            }
+
+            if (first.Result.Version > 0 && await IsOverAsync(call, request.Name, first.Result.Lease!.Value.Id))
+            {
+                return (new LockClaim(request.Name, request.Owner, first.Result.Lease!.Value.Id, request.Ticket, first.Result.Version), null);
+            }
+
+            call = call with { Guard = null };
+        }
+
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, _stopping.Token);
+        while (true)
+        {
+            request = request with { Ticket = Random.Shared.NextInt64(1, long.MaxValue), Waits = waitMs > 0, Exists = isOnce };
+            ChangeOutcome asked = await store.WriteAsync(call, request);
+            if (asked.Problem is { } refused)
+            {
+                return (null, isOnce && refused.Type == ProblemType.LeaseNotFound ? new Problem(ProblemType.LeaseNotFound,
+                    "The lock or the place in its queue that you got with this Idempotency-Key has ended. Use a new key to ask again.") : refused);
+            }
+
+            LockClaim claim = new(request.Name, request.Owner, asked.Result.Lease!.Value.Id, request.Ticket, asked.Result.Version);
+
+            // The fence was for joining the queue.
+            call = call with { Guard = null };
+            if (claim.Token > 0)
+            {
+                return caller.IsCancellationRequested ? await LeaveAsync(call, claim, caller) : (claim, null);
+            }
+
+            long? waited = await WaitAsync(call, claim, request.TtlMs, endMs, end.Token);
+            if (!store.MayTakeLock(call.Caller, request.Name))
+            {
+                // They have lost the right while they waited.
+                await LeaveAsync(call, claim, new CancellationToken(canceled: true));
+                return (null, Permissions.Refuse(isKnown: true));
+            }
+
+            if (waited is { } token)
+            {
+                return token > 0 ? (claim with { Token = token }, null) : await LeaveAsync(call, claim, end.Token);
+            }
+
+            // If the claim was lost, because it could not be renewed in time, or another request of the same owner has left, this joins the queue again.
+        }
+    }
+
+    /// <summary>Gives a lock back.</summary>
+    /// <returns>Why not, or null.</returns>
+    public async ValueTask<Problem?> ReleaseAsync(ServiceCall call, string name, long token)
+    {
+        ChangeOutcome released = await store.WriteAsync(call, new ReleaseLockCommand(name, token));
+        return released.Problem?.Type != ProblemType.FenceFailed ? released.Problem
+            : released.Result.Previous is null ? new Problem(ProblemType.LockNotHeld, "Nobody holds this lock. It may have ended by itself.")
+            : new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can give it back.")
+            {
+                Owner = released.Problem.Owner,
+            };
+    }
+
+    /// <summary>Reads the state that shows who holds a lock, and who waits for it.</summary>
+    public PendingRead ReadAsync(ServiceCall call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
+
+    private async ValueTask<bool> IsOverAsync(ServiceCall call, string name, long lease) =>
+        await store.ReadAsync(call, default) is { View: { } view, Problem: null } && view.Table<LocksView>().Find(name, lease) is null;
+
+    private Problem Held(string name) => new(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")
+    {
+        Owner = host.Replica!.View?.Table<LocksView>().Holder(name)?.Owner,
+    };
+
+    /// <summary>Leaves the queue after a wait that has ended.</summary>
+    /// <returns>The claim if it has got the lock at the last moment; otherwise the error to answer with.</returns>
+    private async ValueTask<(LockClaim? Claim, Problem? Problem)> LeaveAsync(ServiceCall call, LockClaim claim, CancellationToken end)
+    {
+        // Somebody who has lost the right to the lock must leave its queue, too.
+        ChangeOutcome left = await store.WriteAsync(
+            call with { Caller = Caller.Cluster }, new LeaveLockCommand(claim.Lease, claim.Ticket, Releases: end.IsCancellationRequested));
+        if (left.Problem is not null)
+        {
+            return (null, new Problem(ProblemType.Timeout,
+                "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock, until your ttl is over."));
+        }
+
+        return left.Result.Version > 0 ? (claim with { Token = left.Result.Version }, null)
+            : (null, _stopping.IsCancellationRequested ? Outcomes.ShuttingDown() : Held(claim.Name));
+    }
+
+    /// <summary>Waits until a claim holds its lock, and renews its lease meanwhile.</summary>
+    /// <returns>The token; 0 if the time is over or the caller has gone; null to ask again, because the claim is lost or must be confirmed.</returns>
+    private async Task<long?> WaitAsync(ServiceCall call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
+    {
+        for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
+        {
+            // This node may not have applied the claim yet; then it is not there.
+            LocksView? locks = host.Replica!.View?.Table<LocksView>();
+            long token = locks?.Find(claim.Name, claim.Lease)?.Token ?? 0;
+            if (token > 0 || host.Clock.NowMs >= renewMs)
+            {
+                // This node may be behind, and the claim over. Only the log knows. And a new holder needs its whole time to live.
+                ChangeOutcome renewed = await store.RenewLeaseAsync(call with { Caller = Caller.Cluster }, claim.Lease);
+
+                // A lease that has keys outlives its claim.
+                bool isClaimGone = renewed.Problem is null && host.Replica!.View?.Table<LocksView>().Find(claim.Name, claim.Lease) is null;
+                if (isClaimGone || renewed.Problem?.Type == ProblemType.LeaseNotFound)
+                {
+                    return null;
+                }
+
+                if (renewed.Problem is null && token > 0)
+                {
+                    // If others may ask for the same claim, ask once more, as the last of them. Otherwise one of them would give it back when it leaves.
+                    return claim.Owner.Length > 0 ? null : token;
+                }
+
+                renewMs = host.Clock.NowMs + (ttlMs / 3);
+            }
+
+            await Task.Delay(locks?.IsNext(claim) == true ? NextLooksMs : OthersLookMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return 0;
+    }
+}

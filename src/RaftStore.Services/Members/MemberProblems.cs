@@ -1,0 +1,62 @@
+using System.Diagnostics;
+using RaftStore.Node;
+using RaftStore.Raft.Membership;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Members;
+
+/// <summary>The error answers for a change of members, or a transfer, that was not carried out.</summary>
+internal static class MemberProblems
+{
+    /// <summary>Null if the change is done.</summary>
+    public static Problem? Of(AdminOutcome outcome, Configuration members)
+    {
+        string who = members.Find(outcome.Member) is { } member ? $"{member.Name} (id {member.Id})" : $"the member with the id {outcome.Member}";
+        return outcome.Result switch
+        {
+            AdminResult.Done or AdminResult.Unchanged or AdminResult.Repairing => null,
+            AdminResult.TimedOut => new Problem(ProblemType.NotProposed,
+                "No leader was found in time, or an earlier change did not finish in time. Try again."),
+            AdminResult.NoLeader => new Problem(ProblemType.NoLeader,
+                "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again."),
+            AdminResult.Unknown => new Problem(ProblemType.Timeout, "The change has not finished yet. GET /v1/cluster shows whether it does."),
+            AdminResult.Overloaded => new Problem(ProblemType.Overloaded, "Too many changes are waiting. Try again."),
+            AdminResult.NoSuchMember => new Problem(ProblemType.MemberNotFound, $"The cluster does not have {who}. GET /v1/cluster lists its members."),
+            AdminResult.NameOrAddressTaken => new Problem(ProblemType.MemberConflict,
+                $"{who} already has that name or peer address. Use another, or remove or replace that member first."),
+            AdminResult.ClaimedByAnother => new Problem(ProblemType.MemberConflict,
+                $"{who} already has a data directory, and must not come back without it. Replace the member, or remove it first."),
+            AdminResult.NotALearner => new Problem(ProblemType.MemberConflict, $"{who} already has a vote."),
+            AdminResult.NotCaughtUp => new Problem(ProblemType.MemberConflict,
+                $"{who} does not answer or is too far behind. Wait until GET /v1/cluster shows that it has caught up."),
+            AdminResult.WouldLoseQuorum => new Problem(ProblemType.MemberConflict,
+                $"Without {who}, too few voters would answer, or only one of two would be left. ?force=true removes it anyway."),
+            AdminResult.NoVoterLeft => new Problem(ProblemType.MemberConflict, $"{who} is the only voter, and a cluster needs at least one."),
+            AdminResult.TooManyMembers => new Problem(ProblemType.MemberConflict, $"A cluster can have at most {ConfigurationCodec.MaxMembers} members."),
+            AdminResult.NoSuchVoter => new Problem(ProblemType.MemberConflict, "The leader stays: that member has no vote, or there is no other voter."),
+            AdminResult.Lagging => new Problem(ProblemType.MemberConflict,
+                "That member cannot lead now: it does not answer, or is too far behind (its disk may be full)."),
+            AdminResult.TransferFailed => new Problem(ProblemType.MemberConflict,
+                "The member did not take over within an election timeout. GET /v1/cluster shows who leads now."),
+            AdminResult.NotQuarantined => new Problem(ProblemType.NotQuarantined,
+                $"{who} needs no repair: it is not quarantined, and no difference from the other states is known."),
+            AdminResult.MajorityDiffers => new Problem(ProblemType.MemberConflict,
+                $"The state of {who} differs from that of a majority: repair it without ?trust=true."),
+            _ => throw new UnreachableException($"Unknown result {outcome.Result}."),
+        };
+    }
+
+    /// <summary>Null if the repair is done or still running.</summary>
+    public static Problem? OfRepair(AdminOutcome outcome, Configuration members)
+    {
+        string who = members.Find(outcome.Member)?.Name ?? $"the member with the id {outcome.Member}";
+        return outcome.Result switch
+        {
+            AdminResult.TimedOut => new Problem(ProblemType.NoLeader,
+                $"{who} did not answer, or knows no leader to copy the state from. Its own state is unchanged. Try again."),
+            AdminResult.Unknown => new Problem(ProblemType.Timeout, $"{who} has not answered yet. If the repair has begun, it continues. Ask again."),
+            AdminResult.Overloaded => new Problem(ProblemType.Overloaded, "Too many changes are waiting. Nothing was done. Try again."),
+            _ => Of(outcome, members),
+        };
+    }
+}

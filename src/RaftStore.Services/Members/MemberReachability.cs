@@ -1,0 +1,95 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Transport;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Members;
+
+/// <summary>Checks who answers at a member's peer address before the members are changed. With a mistyped address, a member would never catch up,
+/// or another node would be dialled forever.</summary>
+internal sealed class MemberReachability(NodeHost host)
+{
+    /// <summary>Time limit for the whole check, in milliseconds; the request that needs it has a few seconds.</summary>
+    private const int TimeoutMs = 2000;
+
+    /// <summary>Checks a new member: it must answer, and must have no data yet.</summary>
+    public async ValueTask<Problem?> CheckNewAsync(NewMember added)
+    {
+        PeerProbe probe = await host.ProbeAsync(added.Peer, TimeoutMs);
+        return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Trouble)
+            : WaitsForThisCluster(found, added) ? NameTaken(added)
+            : JudgeNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)
+            : null;
+    }
+
+    /// <summary>Checks a member that is to replace <paramref name="replaced"/>, which must be dead. The new one may be started later, because the cluster
+    /// refuses it while the old member has its name. If something answers already, it must be the new member.</summary>
+    public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
+    {
+        Configuration members = host.Replica!.Status.Configuration;
+        string old = members.Find(replaced)?.PeerAddress ?? added.Peer;
+        Task<PeerProbe> asking = host.ProbeAsync(added.Peer, TimeoutMs);
+        if (replaced == host.Id || ((old == added.Peer ? await asking : await host.ProbeAsync(old, TimeoutMs)).Node is { } alive && IsMember(alive, replaced)))
+        {
+            return Alive(members.Find(replaced)?.Name ?? added.Name, members);
+        }
+
+        PeerProbe probe = await asking;
+        return probe.Node is null || WaitsForThisCluster(probe.Node, added)
+            ? null : Refusal(JudgeNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
+    }
+
+    /// <summary>Checks a member's new address. The member may be down, but no other node may answer there.</summary>
+    public async ValueTask<Problem?> CheckMovedAsync(NodeId member, string peer)
+    {
+        PeerProbe probe = await host.ProbeAsync(peer, TimeoutMs);
+        return probe.Node is null || IsMember(probe.Node, member) ? null : Refusal(Describe(probe.Node), peer);
+    }
+
+    /// <summary>Why that node cannot join, as the end of a sentence; null if it can.</summary>
+    public static string? JudgeNew(PeerInfo found, string name, ulong instance, ClusterId cluster) => found switch
+    {
+        _ when found.Name != name => Describe(found),
+        { Stage: NodeStage.Formed } when found.Cluster == cluster => $"{name} answers and still has its old data. Start it with an empty data directory",
+        { Stage: NodeStage.Formed } => $"{Describe(found)}: stop it, and start {name} with an empty data directory and --join",
+        { Stage: NodeStage.Forming } => $"{name} is founding its own cluster there: start it with an empty data directory and --join instead",
+        { Instance: var other } when instance != 0 && other != 0
+            && other != instance => $"a different {name} answers there: correct --peer-advertise of the new one, or stop the other",
+        _ => null,
+    };
+
+    /// <summary>The error to show if an operator adds a member whose name is taken, because starting a node would not help then. Null if a node asks to join
+    /// by itself: it may be restarting, and must be told what is wrong with its address.</summary>
+    private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.Replica!.Status.Configuration.Members.FirstOrDefault(
+        member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
+        ? new Problem(ProblemType.MemberConflict,
+            $"The name {added.Name} is taken by the member with the id {present.Id}, at {present.PeerAddress}. Choose another name, or remove or replace "
+            + "that member.")
+        : null;
+
+    /// <summary>With fewer than three voters, the others could not agree on the replacement once this one is stopped.</summary>
+    private static Problem Alive(string name, Configuration members) => new(ProblemType.MemberConflict, members.Voters.Length > 2
+        ? $"{name} is alive: stop it first. ?force=true replaces it anyway."
+        : $"{name} is alive, and the new member needs its data. Leave it running, and use ?force=true with another address.");
+
+    private static Problem Unreachable(NewMember added, string trouble) => new(
+        ProblemType.MemberUnreachable,
+        $"No node answers at {added.Peer} ({trouble.TrimEnd('.')}). Start {added.Name} with --join, or correct the address.");
+
+    private static Problem? Refusal(string? reason, string peer) => reason is null
+        ? null
+        : new Problem(ProblemType.MemberConflict, $"{peer} is in use: {reason}. ?force=true does it anyway.");
+
+    private static string Describe(PeerInfo found) => found.Stage == NodeStage.Formed
+        ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) answers"
+        : $"{found.Name} answers";
+
+    /// <summary>True for a founder whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
+    private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } founders }
+        && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
+            && host.Replica!.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);
+
+    private bool IsMember(PeerInfo found, NodeId member) => found.Stage == NodeStage.Formed && found.Cluster == host.Cluster && found.Id == member;
+}

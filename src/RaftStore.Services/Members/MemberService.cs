@@ -1,0 +1,156 @@
+using System.Globalization;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Node;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Members;
+
+/// <summary>A member to add.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Peer">Its peer address: host:port.</param>
+/// <param name="Client">Its client URL; null or empty if unknown.</param>
+/// <param name="AutoPromote">True to give it a vote as soon as it keeps up.</param>
+/// <param name="Instance">The data directory that asks to join; 0 if an operator asks.</param>
+internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance);
+
+/// <summary>The result of a change of members.</summary>
+/// <param name="Outcome">The leader's answer.</param>
+/// <param name="Members">The members after the change.</param>
+/// <param name="Problem">Why it was not done, or may not have been; null if it is done.</param>
+internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem);
+
+/// <summary>Changes the cluster's members, for every API: add, move, remove, promote, repair, transfer leadership. Needs a node of a formed
+/// cluster.</summary>
+internal sealed class MemberService(NodeHost host, Permissions permissions, ServerSettings settings)
+{
+    /// <summary>How long an answer waits for a repair, before it reports progress instead: well below a client's timeout.</summary>
+    private const int RepairWaitMs = 2000;
+
+    private readonly MemberReachability _reachability = new(host);
+
+    private Replica Replica => host.Replica!;
+
+    private Configuration Members => Replica.Status.Configuration;
+
+    /// <summary>Finds a member by id or name. A replacement shares its name with the old member until it takes over: by name, a request to replace
+    /// finds the voter, and any other request the learner. Ids reach both.</summary>
+    /// <returns>Null, or the error if there is no such member.</returns>
+    public Problem? Find(string text, out NodeId id, bool meansVoter = false)
+    {
+        Configuration members = Replica.Status.Configuration;
+        Member? named = members.Members.LastOrDefault(member => string.Equals(member.Name, text, StringComparison.Ordinal)
+            && !(meansVoter && members.IsLearner(member.Id)));
+        id = named?.Id
+            ?? (uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out uint number) && members.IsMember(new NodeId(number))
+            ? new NodeId(number) : NodeId.None);
+        return id.IsNone ? new Problem(ProblemType.MemberNotFound, $"The cluster has no member with the id or name {text}: GET /v1/cluster lists them.") : null;
+    }
+
+    /// <summary>Whether a member was added by its peer address alone. That is its name until it starts.</summary>
+    public static bool IsNameless(Member member) => member.Name == member.PeerAddress;
+
+    /// <summary>Adds a member as a learner.</summary>
+    /// <param name="replaces">The voter to replace, or none.</param>
+    /// <param name="force">True to add it even if it does not answer, or another node does.</param>
+    public ValueTask<MemberOutcome> AddAsync(ServiceCall call, NewMember added, NodeId replaces, bool force)
+    {
+        Configuration members = Members;
+        if (added.Instance != 0 && members.Members.FirstOrDefault(member => IsNameless(member) && member.PeerAddress == added.Peer) is { } nameless)
+        {
+            return ChangeAsync(call, new UpdateMember(nameless.Id, PeerAddress: null, added.Client, added.Instance) { Name = added.Name });
+        }
+
+        Member? present = members.Members.LastOrDefault(member => string.Equals(member.Name, added.Name, StringComparison.Ordinal));
+        MembershipChange change = Repeats(added, present, members, replaces)
+            ? new UpdateMember(present!.Id, added.Peer, added.Client, added.Instance == 0 ? null : added.Instance)
+            : new AddLearner(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, replaces, added.Instance);
+        return ChangeAsync(call, change,
+            force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
+    }
+
+    /// <summary>Changes a member's addresses. Null keeps one as it is.</summary>
+    /// <param name="force">True to do so even if another node answers there.</param>
+    public ValueTask<MemberOutcome> MoveAsync(ServiceCall call, NodeId id, string? peer, string? client, bool force)
+        => ChangeAsync(call, new UpdateMember(id, peer, client, Instance: null), force || peer is null ? null : () => _reachability.CheckMovedAsync(id, peer));
+
+    /// <summary>Removes a member.</summary>
+    /// <param name="force">True to do so even if too few of the remaining voters answer.</param>
+    public ValueTask<MemberOutcome> RemoveAsync(ServiceCall call, NodeId id, bool force) => ChangeAsync(call, new RemoveMember(id, force));
+
+    /// <summary>Gives a learner a vote.</summary>
+    public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new PromoteLearner(id));
+
+    /// <summary>Repairs a quarantined member's state. A repair that outlasts the answer continues in the background.</summary>
+    /// <param name="trusts">True to declare its own state correct, unless a majority disagrees.</param>
+    public async ValueTask<MemberOutcome> RepairAsync(ServiceCall call, NodeId id, bool trusts)
+    {
+        // A member that needs a repair cannot confirm that its rules are the newest.
+        if (permissions.Check(call) is { } forbidden)
+        {
+            return new MemberOutcome(default, Members, forbidden);
+        }
+
+        AdminOutcome outcome = await Replica.RepairAsync(id, trusts, Math.Min(DeadlineOf(call), host.Clock.NowMs + RepairWaitMs));
+        Configuration members = Members;
+        return new MemberOutcome(outcome, members, MemberProblems.OfRepair(outcome, members));
+    }
+
+    /// <summary>Transfers leadership.</summary>
+    /// <param name="to">The new leader; none picks the best one.</param>
+    public async ValueTask<MemberOutcome> TransferAsync(ServiceCall call, NodeId to)
+    {
+        if (await permissions.CheckNewestAsync(call, DeadlineOf(call)) is { } forbidden)
+        {
+            return new MemberOutcome(default, Members, forbidden);
+        }
+
+        AdminOutcome outcome = await Replica.TransferLeadershipAsync(to, DeadlineOf(call));
+        Configuration members = Members;
+        return new MemberOutcome(outcome, members, MemberProblems.Of(outcome, members));
+    }
+
+    /// <summary>Whether the request repeats one that was already carried out, so that the answer is the existing member. A node may ask again after a
+    /// restart, or after an operator added it. An operator may ask again for a replacement that has not started yet.</summary>
+    private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
+    {
+        if (present is null)
+        {
+            return false;
+        }
+
+        return added.Instance != 0
+            ? members.IsLearner(present.Id) || present.Instance == added.Instance
+            : present.Instance == 0 && !replaces.IsNone && present.Replaces == replaces && members.IsLearner(present.Id);
+    }
+
+    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
+
+    /// <summary>Changes the members.</summary>
+    /// <param name="check">Checks the change first; null to make it without a check.</param>
+    private async ValueTask<MemberOutcome> ChangeAsync(ServiceCall call, MembershipChange change, Func<ValueTask<Problem?>>? check = null)
+    {
+        if ((await permissions.CheckNewestAsync(call, DeadlineOf(call)) ?? (check is null ? null : await check())) is { } refused)
+        {
+            return new MemberOutcome(default, Members, refused);
+        }
+
+        AdminOutcome outcome = await Replica.ChangeMembershipAsync(change, DeadlineOf(call));
+        if (MemberProblems.Of(outcome, Members) is { } failed)
+        {
+            return new MemberOutcome(outcome, Members, failed);
+        }
+
+        // The leader has made the change. A read makes sure that this node shows it too. A leader that removed itself already shows the change, and can no
+        // longer confirm a read.
+        bool isShown = change is RemoveMember && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
+        Problem? unread = isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
+            ? null
+            : new Problem(ProblemType.Timeout, "The change is done, but this node could not read the members back in time. Ask for them again.");
+        return new MemberOutcome(outcome, Replica.Status.AppliedConfiguration, unread);
+    }
+}

@@ -1,0 +1,171 @@
+using System.Runtime.InteropServices;
+using RaftStore.Node.Watches;
+
+namespace RaftStore.Services.Watches;
+
+/// <summary>The watches with one query. It keeps a message until all of them have read it, so that each change is looked up and encoded once, however many
+/// watches report it. A watch that falls too far behind reads history. Any thread may use it.</summary>
+/// <param name="query">The query.</param>
+/// <param name="after">The group has every later message.</param>
+internal sealed class WatchGroup(WatchQuery query, long after)
+{
+    /// <summary>This many bytes of messages are always kept for a watch that is behind, and at least one message. The hub decides about more.</summary>
+    private const long GuaranteedBytes = 64 << 10;
+
+    /// <summary>About how many bytes of messages a watch takes at a time.</summary>
+    private const long ReadBytes = 1 << 20;
+
+    /// <summary>The watches that have read every message. It is also the lock for all fields, because an idle watch must be small.</summary>
+    private readonly LinkedList<WatchStream> _caughtUp = [];
+
+    private List<WatchMessage>? _unread;
+    private long _unreadBytes;
+    private long _after = after;
+
+    /// <summary>What its watches report.</summary>
+    public WatchQuery Query => query;
+
+    /// <summary>How many watches are in it.</summary>
+    public int Members { get; private set; }
+
+    /// <summary>The unread bytes that <see cref="Trim"/> would take away, at least.</summary>
+    public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
+
+    /// <summary>Counts a new watch.</summary>
+    public void Join()
+    {
+        lock (_caughtUp)
+        {
+            Members++;
+        }
+    }
+
+    /// <summary>Removes a watch.</summary>
+    public void Leave(LinkedListNode<WatchStream> member)
+    {
+        lock (_caughtUp)
+        {
+            member.List?.Remove(member);
+            Members--;
+            ForgetIfRead();
+        }
+    }
+
+    /// <summary>Adds a message and wakes the watches.</summary>
+    public void Publish(WatchMessage message)
+    {
+        lock (_caughtUp)
+        {
+            (_unread ??= []).Add(message);
+            _unreadBytes += message.MemoryBytes;
+            Wake(quietUpTo: message.Revision - 1);
+        }
+    }
+
+    /// <summary>Forgets the oldest messages, down to what is guaranteed. Watches that have not read them continue from history.</summary>
+    public void Trim()
+    {
+        lock (_caughtUp)
+        {
+            int count = 0;
+            for (; _unreadBytes > GuaranteedBytes && count < _unread!.Count - 1; count++)
+            {
+                _unreadBytes -= _unread[count].MemoryBytes;
+                _after = _unread[count].Revision;
+            }
+
+            _unread?.RemoveRange(0, count);
+        }
+    }
+
+    /// <summary>Wakes the watches without a message, so that they look at the node's condition.</summary>
+    public void Wake()
+    {
+        lock (_caughtUp)
+        {
+            Wake(quietUpTo: 0);
+        }
+    }
+
+    /// <summary>Forgets all messages, because some may be missing from now on.</summary>
+    /// <param name="revision">The group has every message after this revision.</param>
+    /// <param name="quietUpTo">A watch that has read every message has missed nothing up to this revision.</param>
+    public void Restart(long revision, long quietUpTo = 0)
+    {
+        lock (_caughtUp)
+        {
+            (_unread, _unreadBytes, _after) = (null, 0, revision);
+            Wake(quietUpTo);
+        }
+    }
+
+    /// <summary>Finds the messages after a watch's revision.</summary>
+    /// <param name="hasAll">True if no later message is left. Then the next one will wake that watch.</param>
+    /// <returns>False if some of them are forgotten.</returns>
+    public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, out bool hasAll)
+    {
+        lock (_caughtUp)
+        {
+            hasAll = false;
+            if (member.Value.Revision < _after)
+            {
+                return false;
+            }
+
+            ReadOnlySpan<WatchMessage> rest = MessagesAfter(member.Value.Revision);
+            for (long bytes = 0; bytes < ReadBytes && !rest.IsEmpty; rest = rest[1..])
+            {
+                into.Add(rest[0]);
+                bytes += rest[0].MemoryBytes;
+            }
+
+            hasAll = rest.IsEmpty;
+            if (hasAll && member.List is null)
+            {
+                _caughtUp.AddLast(member);
+                ForgetIfRead();
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>True if there is certainly no message after one revision, up to another.</summary>
+    public bool HasNone(long after, long upTo)
+    {
+        lock (_caughtUp)
+        {
+            return after >= _after && (MessagesAfter(after) is not [var next, ..] || next.Revision > upTo);
+        }
+    }
+
+    private ReadOnlySpan<WatchMessage> MessagesAfter(long revision)
+    {
+        ReadOnlySpan<WatchMessage> all = CollectionsMarshal.AsSpan(_unread);
+        int first = all.Length;
+        while (first > 0 && all[first - 1].Revision > revision)
+        {
+            first--;
+        }
+
+        return all[first..];
+    }
+
+    private void Wake(long quietUpTo)
+    {
+        foreach (WatchStream watch in _caughtUp)
+        {
+            watch.Wake(quietUpTo);
+        }
+
+        _caughtUp.Clear();
+    }
+
+    private void ForgetIfRead()
+    {
+        if (_caughtUp.Count == Members && _unread is [.., var last])
+        {
+            (_unread, _unreadBytes, _after) = (null, 0, last.Revision);
+        }
+    }
+}

@@ -1,0 +1,333 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Kv.Reads;
+using RaftStore.Node;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Watches;
+
+namespace RaftStore.Services.Watches;
+
+/// <summary>Why a node's watches get no changes.</summary>
+internal enum WatchStall
+{
+    /// <summary>They do.</summary>
+    None,
+
+    /// <summary>The node has no leader.</summary>
+    NoLeader,
+
+    /// <summary>It has one, but does not keep up: its disk hangs, or its state is wrong.</summary>
+    Behind,
+}
+
+/// <summary>Reads each new change of the store while there are watches, and passes it to the groups that watch its key. Any thread may use it.</summary>
+/// <param name="host">The node.</param>
+/// <param name="maxStalenessMs">Watches stall once the node's state may be older than this.</param>
+internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
+{
+    /// <summary>How often it checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
+    private const int CheckMs = 500;
+
+    /// <summary>How long it waits before a retry if the node has no state to read, in milliseconds.</summary>
+    public const int RetryMs = 100;
+
+    /// <summary>For each time that it has told this many watches of a change, it gathers changes for one millisecond. To wake a watch and send to it
+    /// takes about 20 µs, and further changes cost little more. So even a thousand watches of busy keys take only a tenth of a processor.</summary>
+    private const int WatchesPerMs = 5;
+
+    /// <summary>How long it gathers changes at most, in milliseconds.</summary>
+    private const int MaxGatherMs = 250;
+
+    /// <summary>With at most this many watches, a lone revision is handed out on the pump's thread. That saves two thread switches.</summary>
+    private const int MaxWatchesOnPump = 64;
+
+    /// <summary>That revision may have this many changes.</summary>
+    private const int MaxChangesOnPump = 8;
+
+    /// <summary>Whoever holds it may use the index and the lists below, and let watches join and leave.</summary>
+    private readonly Lock _gate = new();
+    private readonly WatchIndex _index = new();
+    private readonly List<WatchGroup> _found = [];
+
+    /// <summary>The messages of the current revision; null for one that was too large.</summary>
+    private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
+    private readonly HashSet<WatchGroup> _told = [];
+
+    /// <summary>The groups with more unread messages than they are guaranteed, in the order in which they fell behind.</summary>
+    private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
+
+    /// <summary>How much they may have together, in bytes. So a burst of large values does not send a watch to history, which may be compacted.</summary>
+    private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
+
+    /// <summary>At least what they have.</summary>
+    private long _backlogBytes;
+    private long _openRevision;
+    private long _openBytes;
+
+    /// <summary>Keeps the changes after <see cref="Seen"/> in memory, so that no compaction overtakes a watch that keeps up.</summary>
+    private KvReader? _unseen;
+    private long _seen;
+    private int _watches;
+    private bool _isFollowing;
+    private long _nextCheckMs;
+    private WatchStall _suspected;
+    private volatile WatchStall _stall;
+    private volatile int _stalls;
+
+    /// <summary>The node's condition at the last two checks. One is not enough: a node that has just found its leader needs a moment.</summary>
+    public WatchStall Stall => _stall;
+
+    /// <summary>How many checks have found a stall.</summary>
+    public int Stalls => _stalls;
+
+    /// <summary>The groups have every change up to this revision.</summary>
+    public long Seen => Volatile.Read(ref _seen);
+
+    /// <summary>About how many bytes of messages wait for slow watches.</summary>
+    public long BacklogBytes
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _backlogged.Keys.Sum(group => group.ExcessBytes);
+            }
+        }
+    }
+
+    /// <summary>Adds a watch.</summary>
+    /// <param name="query">What it reports.</param>
+    /// <param name="view">The node's latest state.</param>
+    /// <returns>Its group, which has every change after the present revision.</returns>
+    public WatchGroup Join(WatchQuery query, KvView view)
+    {
+        lock (_gate)
+        {
+            if (!_isFollowing)
+            {
+                (_isFollowing, _suspected, _stall) = (true, WatchStall.None, WatchStall.None);
+                _unseen = host.Replica!.OpenReader(ReaderKind.Node);
+                Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
+                _ = Task.Run(FollowAsync);
+            }
+
+            if (_index.Get(query) is not { } group)
+            {
+                group = new WatchGroup(query, _seen);
+                _index.Add(group);
+            }
+
+            group.Join();
+            _watches++;
+            return group;
+        }
+    }
+
+    /// <summary>Removes a watch.</summary>
+    public void Leave(WatchGroup group, LinkedListNode<WatchStream> member)
+    {
+        lock (_gate)
+        {
+            group.Leave(member);
+            _watches--;
+            if (group.Members == 0)
+            {
+                _index.Remove(group);
+                _backlogged.Remove(group);
+            }
+        }
+    }
+
+    private async Task FollowAsync()
+    {
+        try
+        {
+            while (await FollowOnceAsync(host.Replica!))
+            {
+                int watches = _told.Sum(group => group.Members);
+                if (watches >= WatchesPerMs)
+                {
+                    await Task.Delay(Math.Min(watches / WatchesPerMs, MaxGatherMs));
+                }
+            }
+        }
+        catch (Exception broken)
+        {
+            // Watches would silently miss changes from now on.
+            host.Fail(broken);
+            throw;
+        }
+    }
+
+    /// <summary>Waits for a new revision and hands out its changes.</summary>
+    /// <returns>False if there are no more watches, or the node is stopping.</returns>
+    private async Task<bool> FollowOnceAsync(Replica replica)
+    {
+        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ResumeOn.EventLoop);
+        if (reason is not (RefusalReason.None or RefusalReason.TimedOut))
+        {
+            await Task.Delay(RetryMs);
+        }
+        else if (replica.View?.Revision > Seen + 1 || replica.View?.ChangeCount - _unseen?.View.ChangeCount > MaxChangesOnPump
+            || Volatile.Read(ref _watches) > MaxWatchesOnPump)
+        {
+            await Task.Yield();
+        }
+
+        lock (_gate)
+        {
+            _told.Clear();
+            _isFollowing = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
+            using KvReader? reader = _isFollowing ? replica.OpenReader(ReaderKind.Node, _unseen) : null;
+            if (reader is not null && replica.Status.Divergence is null)
+            {
+                Follow(reader);
+            }
+
+            _unseen?.Dispose();
+            _unseen = reader?.View.OpenReader(ReaderKind.Node);
+            CheckStall(replica.Status);
+            return _isFollowing;
+        }
+    }
+
+    private void CheckStall(NodeStatus status)
+    {
+        long nowMs = host.Clock.NowMs;
+        if (nowMs < _nextCheckMs)
+        {
+            return;
+        }
+
+        _nextCheckMs = nowMs + (CheckMs / 2);
+        bool isFresh = status.Divergence is null && status.FreshAsOfMs >= 0 && nowMs - status.FreshAsOfMs <= maxStalenessMs;
+        WatchStall now = isFresh ? WatchStall.None : status.Leader.IsNone ? WatchStall.NoLeader : WatchStall.Behind;
+        (_stall, _suspected) = (now == _suspected ? now : WatchStall.None, now);
+        if (_stall != WatchStall.None)
+        {
+            _stalls++;
+            _index.ForEach(group => group.Wake());
+        }
+    }
+
+    private void Follow(KvReader reader)
+    {
+        if (_seen + 1 < reader.FirstChange)
+        {
+            // This node has loaded a snapshot, and the history before that is gone.
+            // The groups first: a watch that reads in between must not take the gap for silence.
+            _index.ForEach(group => group.Restart(reader.FirstChange - 1));
+            Volatile.Write(ref _seen, reader.FirstChange - 1);
+        }
+
+        if (_seen < reader.View.Revision)
+        {
+            reader.VisitChanges(_seen, Add);
+            Publish();
+            Volatile.Write(ref _seen, reader.View.Revision);
+        }
+    }
+
+    /// <summary>Adds the next change to the messages of its groups. It is copied at most twice: with and without what it replaced.</summary>
+    private bool Add(in KvChangeSpan change)
+    {
+        if (change.Item.ModRevision != _openRevision)
+        {
+            Publish();
+            (_openRevision, _openBytes) = (change.Item.ModRevision, 0);
+        }
+
+        _found.Clear();
+        _index.Find(change.Item.Key, _found);
+        (WatchedChange? alone, WatchedChange? withPrevious) = (null, null);
+        foreach (WatchGroup group in _found)
+        {
+            if (!group.Query.Wants(change.Item))
+            {
+                continue;
+            }
+
+            if (!_open.TryGetValue(group, out WatchMessage? message))
+            {
+                _open.Add(group, message = new WatchMessage(_openRevision));
+            }
+
+            if (message is not null)
+            {
+                message.Add(group.Query.WantsPrevious ? withPrevious ??= Copy(change, true) : alone ??= Copy(change, false));
+                _openBytes += sizeof(long);
+            }
+        }
+
+        if (_openBytes > host.Budget.Watches.MaxPermitBytes)
+        {
+            DropLargestMessages();
+        }
+
+        return true;
+    }
+
+    /// <summary>Keeps the smallest messages of the current revision, up to half of its limit. The other groups must try history.</summary>
+    private void DropLargestMessages()
+    {
+        _openBytes = 0;
+        foreach ((WatchGroup group, WatchMessage? message) in _open.OrderBy(open => open.Value?.MemoryBytes))
+        {
+            bool fits = _openBytes + message?.MemoryBytes <= host.Budget.Watches.MaxPermitBytes / 2;
+            _openBytes += fits ? message!.MemoryBytes : 0;
+            _open[group] = fits ? message : null;
+        }
+    }
+
+    private WatchedChange Copy(in KvChangeSpan change, bool withPrevious)
+    {
+        WatchedChange copy = WatchedChange.Copy(change, withPrevious);
+        _openBytes += WatchedChange.MemoryOf(1, copy.Bytes);
+        return copy;
+    }
+
+    private void Publish()
+    {
+        foreach ((WatchGroup group, WatchMessage? message) in _open)
+        {
+            if (message is null)
+            {
+                group.Restart(_openRevision, quietUpTo: _openRevision - 1);
+                continue;
+            }
+
+            group.Publish(message);
+            _told.Add(group);
+            if (group.ExcessBytes > 0)
+            {
+                _backlogged[group] = true;
+                _backlogBytes += message.MemoryBytes;
+            }
+        }
+
+        _open.Clear();
+        if (_backlogBytes > _maxBacklogBytes)
+        {
+            TrimBacklogs();
+        }
+    }
+
+    /// <summary>Frees a quarter of the budget. The groups that fell behind first lose their messages first.</summary>
+    private void TrimBacklogs()
+    {
+        WatchGroup[] groups = [.. _backlogged.Keys];
+        _backlogged.Clear();
+        _backlogBytes = groups.Sum(group => group.ExcessBytes);
+        foreach (WatchGroup group in groups.Where(group => group.ExcessBytes > 0))
+        {
+            if (_backlogBytes > _maxBacklogBytes / 4 * 3)
+            {
+                _backlogBytes -= group.ExcessBytes;
+                group.Trim();
+            }
+            else
+            {
+                _backlogged[group] = true;
+            }
+        }
+    }
+}

@@ -1,0 +1,118 @@
+using RaftStore.Node.Watches;
+
+namespace RaftStore.Services.Watches;
+
+/// <summary>Finds the groups that a change concerns, in O(log n) for each that it finds. One thread at a time.</summary>
+/// <remarks>An interval tree: groups are ordered by the start of their keys, and each node knows the furthest end below it. Random priorities keep it
+/// balanced (a treap), whatever clients ask for.</remarks>
+internal sealed class WatchIndex
+{
+    private Node? _root;
+
+    /// <summary>True if there is no group.</summary>
+    public bool IsEmpty => _root is null;
+
+    /// <summary>The group with a query, or null.</summary>
+    public WatchGroup? Get(WatchQuery query)
+    {
+        Node? node = _root;
+        while (node is not null && WatchQuery.Compare(query, node.Query) is not 0 and int order)
+        {
+            node = order < 0 ? node.Left : node.Right;
+        }
+
+        return node?.Group;
+    }
+
+    /// <summary>Adds a group with a new query.</summary>
+    public void Add(WatchGroup group)
+    {
+        (Node? before, Node? after) = Split(_root, group.Query);
+        _root = Join(Join(before, new Node(group)), after);
+    }
+
+    /// <summary>Removes a group.</summary>
+    public void Remove(WatchGroup group)
+    {
+        (Node? before, Node? after) = Split(_root, group.Query);
+        _root = Join(before, after);
+    }
+
+    /// <summary>Finds the groups whose keys include this one.</summary>
+    public void Find(ReadOnlySpan<byte> key, List<WatchGroup> into) => Find(_root, key, into);
+
+    /// <summary>Does something with every group.</summary>
+    public void ForEach(Action<WatchGroup> action) => ForEach(_root, action);
+
+    private static void Find(Node? node, ReadOnlySpan<byte> key, List<WatchGroup> into)
+    {
+        for (; node is not null && node.Reaches(key); node = node.Right)
+        {
+            Find(node.Left, key, into);
+            if (key.SequenceCompareTo(node.Query.Keys.Start.Span) < 0)
+            {
+                return;
+            }
+
+            if (node.Query.Keys.Contains(key))
+            {
+                into.Add(node.Group);
+            }
+        }
+    }
+
+    private static void ForEach(Node? node, Action<WatchGroup> action)
+    {
+        for (; node is not null; node = node.Right)
+        {
+            ForEach(node.Left, action);
+            action(node.Group);
+        }
+    }
+
+    /// <summary>Divides a tree at a query. A group with that very query is in neither part.</summary>
+    private static (Node? Before, Node? After) Split(Node? node, WatchQuery query)
+    {
+        int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);
+        if (node is null || order == 0)
+        {
+            return (node?.Left, node?.Right);
+        }
+
+        (Node? before, Node? after) = Split(order < 0 ? node.Left : node.Right, query);
+        return order < 0 ? (before, node.Adopt(after, node.Right)) : (node.Adopt(node.Left, before), after);
+    }
+
+    private static Node? Join(Node? before, Node? after) => before is null || after is null ? before ?? after
+        : before.Priority > after.Priority ? before.Adopt(before.Left, Join(before.Right, after))
+        : after.Adopt(Join(before, after.Left), after.Right);
+
+    private sealed class Node(WatchGroup group)
+    {
+        /// <summary>The query in this subtree whose keys end last.</summary>
+        private WatchQuery _furthest = group.Query;
+
+        public WatchGroup Group => group;
+
+        public WatchQuery Query => group.Query;
+
+        public int Priority { get; } = Random.Shared.Next();
+
+        public Node? Left { get; private set; }
+
+        public Node? Right { get; private set; }
+
+        /// <summary>False if all keys of this subtree's groups are before that one.</summary>
+        public bool Reaches(ReadOnlySpan<byte> key) => _furthest.Keys.End is not { } end || key.SequenceCompareTo(end.Span) < 0;
+
+        /// <summary>Replaces its children, and returns itself.</summary>
+        public Node Adopt(Node? left, Node? right)
+        {
+            (Left, Right, _furthest) = (left, right, Further(Further(Query, left), right));
+            return this;
+        }
+
+        private static WatchQuery Further(WatchQuery query, Node? child) =>
+            query.Keys.End is { } end && child is not null && child.Reaches(end.Span) ? child._furthest : query;
+    }
+}

@@ -1,0 +1,273 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Limits;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Watches;
+using RaftStore.Services.Auth;
+
+namespace RaftStore.Services.Watches;
+
+/// <summary>One watch, for any API: every change of its keys, once and in order. One caller at a time; dispose of it at the end.</summary>
+internal sealed class WatchStream : IDisposable
+{
+    /// <summary>How often a watch that begins at a future revision looks whether a bump has skipped it.</summary>
+    private const int FutureCheckIntervalMs = 1000;
+
+    private readonly NodeHost _host;
+    private readonly WatchHub _hub;
+    private readonly WatchGroup _group;
+    private readonly Caller _caller;
+    private readonly IDisposable _place;
+    private readonly LinkedListNode<WatchStream> _member;
+    private readonly ITimer _timer;
+    private readonly int _stallsAtStart;
+    private readonly long _revisionLeadAtStart;
+    private bool _isInFuture;
+    private TaskCompletionSource _woken = NewSignal();
+    private AuthView _rules;
+    private long _handled;
+    private long _quietUpTo;
+    private bool _isCancelled;
+
+    // For the messages from history that the caller has, or is about to get.
+    private MemoryLimiter.Permit? _permit;
+
+    /// <summary>Begins a watch.</summary>
+    /// <param name="after">Reports the changes after this revision.</param>
+    /// <param name="view">The node's latest state.</param>
+    /// <param name="caller">Who watches. They may read these keys now; the stream ends if they lose that right.</param>
+    /// <param name="place">What the watch takes of its client's limit.</param>
+    public WatchStream(NodeHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable place)
+    {
+        _caller = caller;
+        _place = place;
+        _rules = view.Table<AuthView>();
+        _host = host;
+        _hub = hub;
+        _member = new LinkedListNode<WatchStream>(this);
+        _timer = TimeProvider.System.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _group = hub.Join(query, view);
+        _stallsAtStart = hub.Stalls;
+        _revisionLeadAtStart = RevisionLead(view);
+        _isInFuture = after > view.Revision;
+        Revision = after;
+        _handled = after;
+    }
+
+    /// <summary>What it reports.</summary>
+    public WatchQuery Query => _group.Query;
+
+    /// <summary>Everything up to this revision has been returned by <see cref="ReadAsync"/>.</summary>
+    public long Revision { get; private set; }
+
+    /// <summary>How much memory the messages of one read from history may take, in bytes, unless one revision needs more.</summary>
+    public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
+
+    /// <summary>Watches with the same owner share their part of the memory budget; null for one of its own.</summary>
+    public object? MemoryOwner { get; set; }
+
+    /// <summary>If history no longer has what comes next, or that does not fit into the memory budget: the first revision from which another watch
+    /// can begin. Otherwise 0.</summary>
+    public long ResumeAt { get; private set; }
+
+    /// <summary>False if it keeps waiting on a node without a leader, as etcd's watches do.</summary>
+    public bool NeedsLeader { get; set; } = true;
+
+    /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
+    /// <remarks>It waits for the hub's next check, so that a client with one endpoint does not reconnect in a busy loop.</remarks>
+    public bool IsStalled => _hub.Stalls != _stallsAtStart && (_hub.Stall == WatchStall.Behind || (_hub.Stall == WatchStall.NoLeader && NeedsLeader));
+
+    /// <summary>Waits for changes.</summary>
+    /// <param name="into">Receives the messages. None if there was no change for that long, or if the watch has ended (<see cref="ResumeAt"/>,
+    /// <see cref="IsStalled"/>).</param>
+    /// <param name="patience">How long to wait.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="AccessDeniedException">The caller may no longer read these keys.</exception>
+    public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan patience, CancellationToken cancellationToken)
+    {
+        long waitsUntilMs = _host.Clock.NowMs + (long)patience.TotalMilliseconds;
+        Volatile.Write(ref _handled, Revision);
+        ReleasePermit();
+        while (!TryRead(into, out int retryMs, out long neededBytes))
+        {
+            ReleasePermit();
+            Volatile.Write(ref _handled, Revision);
+            if (Volatile.Read(ref _isCancelled) || cancellationToken.IsCancellationRequested)
+            {
+                throw new OperationCanceledException(cancellationToken);
+            }
+
+            long leftMs = waitsUntilMs - _host.Clock.NowMs;
+            if (leftMs <= 0 || IsStalled)
+            {
+                return;
+            }
+
+            if (neededBytes > 0)
+            {
+                _permit = await _host.Budget.Watches.AcquireAsync(MemoryOwner ?? this, neededBytes, TimeSpan.FromMilliseconds(leftMs), cancellationToken);
+            }
+            else if (retryMs > 0)
+            {
+                _timer.Change(TimeSpan.FromMilliseconds(Math.Min(leftMs, retryMs)), Timeout.InfiniteTimeSpan);
+                using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
+                await Volatile.Read(ref _woken).Task;
+
+                // Before the next look: whatever happens after that look finds the new signal.
+                Interlocked.Exchange(ref _woken, NewSignal());
+            }
+        }
+    }
+
+    /// <summary>Called by its group when there is something to read.</summary>
+    /// <param name="quietUpTo">The watch has missed nothing up to this revision.</param>
+    public void Wake(long quietUpTo)
+    {
+        Volatile.Write(ref _quietUpTo, quietUpTo);
+        Signal(this);
+    }
+
+    /// <summary>Cancels this wait and every later one. Any thread. It saves a caller with two tokens the memory for linking them.</summary>
+    public void Cancel()
+    {
+        Interlocked.Exchange(ref _isCancelled, true);
+        Signal(this);
+    }
+
+    /// <summary>True if the caller has handled everything that there is to report up to this revision. It has handled what <see cref="ReadAsync"/> returned
+    /// when it calls that again. Any thread.</summary>
+    public bool IsHandled(long upTo)
+    {
+        long handled = Volatile.Read(ref _handled);
+        return handled >= upTo || (_hub.Seen >= upTo && _group.HasNone(handled, upTo));
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _hub.Leave(_group, _member);
+        ReleasePermit();
+        _timer.Dispose();
+        _place.Dispose();
+    }
+
+    /// <summary>An entry makes at most one revision, so only a bump raises this.</summary>
+    private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
+
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
+
+    /// <summary>Reads what there is.</summary>
+    /// <param name="retryMs">If there is nothing: how long to wait at most before the next look.</param>
+    /// <param name="neededBytes">If it must read history: the permit to wait for first. Otherwise 0.</param>
+    /// <returns>False if there is nothing new.</returns>
+    private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
+    {
+        neededBytes = 0;
+
+        // In this order: what is published in between is found now, or wakes this watch.
+        retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
+        long seen = _hub.Seen;
+        bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
+        if (_isInFuture && _host.Replica!.View is { } latest && latest.Revision >= Revision)
+        {
+            _isInFuture = false;
+            if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
+            {
+                // Its revision was one of another store, whose data is being imported.
+                into.Clear();
+                ResumeAt = latest.WatchableRevision;
+                return true;
+            }
+        }
+
+        if (isInGroup)
+        {
+            ReleasePermit();
+            CheckRights(_host.Replica!.View);
+            Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
+            return into.Count > 0;
+        }
+
+        // After a long silence, history may no longer reach back to the last read. It does not have to.
+        Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
+        Replica replica = _host.Replica!;
+        using KvReader? reader = replica.OpenReader();
+        if (reader?.View is not { } view || replica.Status.Divergence is not null || Revision > view.Revision)
+        {
+            retryMs = WatchHub.RetryMs;
+            return false;
+        }
+
+        if (Revision < view.FirstChange - 1)
+        {
+            ResumeAt = view.WatchableRevision;
+            return true;
+        }
+
+        CheckRights(view);
+        long before = Revision;
+        bool hasRead = TryReadHistory(reader, into, out neededBytes);
+        retryMs = Revision > before || Revision == view.Revision ? 0 : WatchHub.RetryMs;
+        return hasRead;
+    }
+
+    private bool TryReadHistory(KvReader reader, List<WatchMessage> into, out long neededBytes)
+    {
+        MemoryLimiter memory = _host.Budget.Watches;
+        neededBytes = Math.Min(PieceBytes, memory.CapacityBytes / 4);
+        _permit ??= memory.TryAcquire(MemoryOwner ?? this, neededBytes);
+        if (_permit is null)
+        {
+            return false;
+        }
+
+        try
+        {
+            (Revision, neededBytes) = WatchHistory.Read(reader, Query, Revision, into, _permit.Bytes);
+        }
+        catch (RevisionCompactedException)
+        {
+            // The next look finds out what is left.
+            into.Clear();
+            neededBytes = 0;
+        }
+
+        _permit.ShrinkTo(into.Sum(message => message.MemoryBytes));
+        ResumeAt = neededBytes > memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
+        return into.Count > 0 || ResumeAt > 0;
+    }
+
+    private void ReleasePermit()
+    {
+        _permit?.Dispose();
+        _permit = null;
+    }
+
+    /// <summary>Checks the caller's rights again if the rules have changed.</summary>
+    /// <param name="view">A state at least as new as the changes to return; null if the node has none now.</param>
+    private void CheckRights(KvView? view)
+    {
+        if (_caller.HasExpired)
+        {
+            throw new AccessDeniedException(isKnown: false);
+        }
+
+        if (view?.Table<AuthView>() is not { } rules || rules == _rules)
+        {
+            return;
+        }
+
+        AccountPermissions rights = _caller.RightsBy(rules);
+        if (!rights.MayRead(Query.Keys))
+        {
+            throw new AccessDeniedException(rights.IsAuthenticated);
+        }
+
+        _rules = rules;
+    }
+}

@@ -1,0 +1,126 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Reflection;
+using RaftStore.Cluster.Settings;
+
+namespace RaftStore.Daemon.CommandLine;
+
+/// <summary>Reads the command line into settings by name. <see cref="SettingsLoader"/> interprets them.</summary>
+internal sealed class CommandLineParser
+{
+    /// <summary>Arguments that the framework's test host passes to a program that it runs in its own process. A program started by a user does not
+    /// accept them.</summary>
+    private static readonly string[] TestHostArguments = ["environment", "contentRoot", "applicationName"];
+
+    /// <summary>Flags of etcd, and what they are called here.</summary>
+    private static readonly Dictionary<string, string> EtcdFlags = new(StringComparer.Ordinal)
+    {
+        ["--data-dir"] = "--data",
+        ["--initial-cluster"] = "--cluster",
+        ["--initial-cluster-state"] = "--join",
+        ["--listen-client-urls"] = "--listen",
+        ["--listen-peer-urls"] = "--peer-listen",
+        ["--advertise-client-urls"] = "--advertise",
+        ["--initial-advertise-peer-urls"] = "--peer-advertise",
+        ["--discovery-srv"] = "--discover",
+        ["--heartbeat-interval"] = "--heartbeat",
+        ["--election-timeout"] = "--election-timeout-lower",
+        ["--quota-backend-bytes"] = "--quota",
+        ["--experimental-watch-progress-notify-interval"] = "--etcd-progress-interval",
+    };
+
+    private readonly RootCommand _root;
+    private readonly Dictionary<string, Option<string>> _valued = [];
+    private readonly Dictionary<string, Option<bool>> _switches = [];
+
+    /// <summary>Makes an option for each of <see cref="SettingDefinitions.All"/>.</summary>
+    public CommandLineParser()
+    {
+        _root = new RootCommand(
+            "Runs one node of a RaftStore cluster, a replicated key-value store with an HTTP API. You can give each setting as a flag, as an environment "
+            + "variable (RAFTSTORE_PEER_LISTEN for --peer-listen), or in the file appsettings.json next to the program (\"peer-listen\"). Flags override the "
+            + "environment, which overrides the file. A DURATION is a whole number with ms, s, m or h. Exit codes: 0 stopped normally, 2 bad setting or port "
+            + "in use, 3 data directory refused, 4 a write to disk failed, 5 out of memory or a broken invariant. If a majority of a cluster is lost for "
+            + "good, see raftstore recover --help.");
+        foreach (SettingDefinition definition in SettingDefinitions.All)
+        {
+            if (definition.IsSwitch)
+            {
+                Option<bool> option = new("--" + definition.Name) { Description = definition.Meaning };
+                _switches.Add(definition.Name, option);
+                _root.Add(option);
+            }
+            else
+            {
+                Option<string> option = new("--" + definition.Name) { Description = definition.Meaning, HelpName = definition.Value };
+                _valued.Add(definition.Name, option);
+                _root.Add(option);
+            }
+        }
+
+        if (Assembly.GetEntryAssembly() != typeof(CommandLineParser).Assembly)
+        {
+            foreach (string name in TestHostArguments)
+            {
+                _root.Add(new Option<string>("--" + name) { Hidden = true });
+            }
+        }
+    }
+
+    /// <summary>Reads the arguments.</summary>
+    /// <param name="values">Receives the settings by name.</param>
+    /// <param name="output">Where <c>--help</c> and <c>--version</c> write.</param>
+    /// <returns>True if the arguments asked for help or the version, which is now written; then nothing must start.</returns>
+    /// <exception cref="SettingsException">An argument is unknown, has no value, or is given twice.</exception>
+    public bool Parse(IReadOnlyList<string> arguments, IDictionary<string, SettingValue> values, TextWriter output)
+    {
+        ParseResult result = _root.Parse(arguments, new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
+        if (result.UnmatchedTokens is [var unknown, ..])
+        {
+            throw new SettingsException(unknown.StartsWith('-')
+                ? $"'{unknown}' is not a setting{(EtcdFlags.TryGetValue(unknown.Split('=')[0], out string? meant) ? $"; did you mean {meant}?" : ".")} "
+                    + $"raftstore --help lists them."
+                : $"'{unknown}' follows no flag: settings are --NAME VALUE, and lists use commas. raftstore --help lists the settings.");
+        }
+
+        if (result.Errors is [var error, ..])
+        {
+            throw new SettingsException(error.SymbolResult switch
+            {
+                OptionResult { Tokens.Count: 0, Option: var option } => $"{option.Name} needs a value: {option.HelpName}.",
+                OptionResult { Tokens.Count: > 1, Option: var option } => $"{option.Name} is given twice. Leave one out.",
+                _ => error.Message.ReplaceLineEndings(" "),
+            });
+        }
+
+        if (result.Action is not null)
+        {
+            result.Invoke(new InvocationConfiguration { Output = output });
+            return true;
+        }
+
+        foreach ((string name, Option<string> option) in _valued)
+        {
+            if (result.GetResult(option) is { Implicit: false })
+            {
+                string text = result.GetValue(option) ?? "";
+                if (text.StartsWith("--", StringComparison.Ordinal))
+                {
+                    throw new SettingsException($"--{name} has no value: '{text}' after it is another setting.");
+                }
+
+                values[name] = new SettingValue(text, "--" + name);
+            }
+        }
+
+        foreach ((string name, Option<bool> option) in _switches)
+        {
+            if (result.GetResult(option) is { Implicit: false })
+            {
+                values[name] = new SettingValue(result.GetValue(option) ? "true" : "false", "--" + name);
+            }
+        }
+
+        return false;
+    }
+}

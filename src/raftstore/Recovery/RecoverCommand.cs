@@ -1,0 +1,125 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Globalization;
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Node.Recovery;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Daemon.Recovery;
+
+/// <summary><c>raftstore recover</c>: makes a new cluster with one member from a single data directory, after a majority of the old one is lost for good. The
+/// directory's node must not be running.</summary>
+internal static class RecoverCommand
+{
+    /// <summary>The command's name.</summary>
+    public const string Name = "recover";
+
+    /// <summary>Runs it.</summary>
+    /// <param name="arguments">The arguments after the name.</param>
+    /// <exception cref="SettingsException">An argument is missing, unknown or malformed (exit code 2).</exception>
+    /// <exception cref="DataDirectoryException">The directory is damaged, in use, or not a data directory (exit code 3).</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed (exit code 4).</exception>
+    public static void Run(IReadOnlyList<string> arguments, TextWriter output)
+    {
+        var data = new Option<string>("--data") { Description = "The data directory of a surviving member. Required.", HelpName = "DIR" };
+        var dryRun = new Option<bool>("--dry-run") { Description = "Show what the directory holds and what would be done, but change nothing." };
+        var bump = new Option<long?>("--bump-revision") { Description = NewCluster.BumpHelp, HelpName = "N" };
+        var before = new Option<long?>("--before-entry")
+        {
+            Description = "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node.",
+            HelpName = "INDEX",
+        };
+        RootCommand root = new(
+            "Makes a new cluster with one member from a surviving data directory, after a cluster has lost a majority of its members for good, or cannot "
+            + "apply an entry. Stop the node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the "
+            + "highest term, or the highest index if the terms are equal. The old data is kept in a subdirectory. Exit codes: 0 done, 2 bad argument, "
+            + "3 data directory refused, 4 a write failed, 5 an entry cannot be applied.")
+        {
+            data, dryRun, bump, before,
+        };
+        ParseResult parsed = root.Parse([.. arguments], new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
+        if (parsed.Errors.Count > 0)
+        {
+            throw new SettingsException($"{Name}: {Describe(parsed)}");
+        }
+
+        if (parsed.Action is not null)
+        {
+            parsed.Invoke(new InvocationConfiguration { Output = output });
+            return;
+        }
+
+        string path = parsed.GetValue(data) is { Length: > 0 } given
+            ? Path.GetFullPath(given) : throw new SettingsException($"{Name}: --data is missing: name the data directory to recover.");
+        if (parsed.GetValue(bump) < 0 || parsed.GetValue(before) < 0)
+        {
+            throw new SettingsException($"{Name}: {NotANumber(parsed.GetValue(bump) < 0 ? bump : before)}");
+        }
+
+        Recover(path, parsed.GetValue(bump), parsed.GetValue(before), parsed.GetValue(dryRun), output);
+    }
+
+    private static string NotANumber(Option option) => $"{option.Name} must be a whole number, 0 or more.";
+
+    private static string Describe(ParseResult parsed) => parsed.UnmatchedTokens is [var unknown, ..]
+        ? unknown.StartsWith('-') ? $"there is no '{unknown}'. See raftstore {Name} --help."
+            : $"'{unknown}' follows no flag: to name the data directory, use --data {unknown}."
+        : parsed.Errors[0].SymbolResult switch
+        {
+            OptionResult { Tokens.Count: 0, Option: var option } => $"{option.Name} needs a value: {option.HelpName}.",
+            OptionResult { Tokens.Count: > 1, Option: var option } => $"{option.Name} is given twice. Leave one out.",
+            OptionResult { Option: var option } => NotANumber(option),
+            _ => parsed.Errors[0].Message,
+        };
+
+    private static void Recover(string path, long? bump, long? beforeIndex, bool isDryRun, TextWriter output)
+    {
+        PosixFileSystem files = new();
+        if (!files.DirectoryExists(path))
+        {
+            // Opening it would create it.
+            throw new DataDirectoryException(path, -1, "there is no such directory: correct --data");
+        }
+
+        using DataDirectory directory = DataDirectory.Open(files, path);
+        QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
+        if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index)
+        {
+            throw new SettingsException(string.Create(CultureInfo.InvariantCulture,
+                $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
+                + $"Correct --before-entry, or leave it out. To go back before the snapshot, restore a backup."));
+        }
+
+        string peer = (state.Members.Find(state.Identity.Node) ?? state.Identity.InitialMembers.Find(state.Identity.Node))?.PeerAddress
+            ?? throw new DataDirectoryException(path, -1,
+                $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
+                + $"member's directory");
+
+        // Each entry that is given up may have made a revision.
+        KvView view = state.Store.Current;
+        (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
+        NewCluster plan = NewCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
+            ?? throw new SettingsException($"{Name}: {HistoryFork.TooHigh} Give a smaller --bump-revision.");
+        using StringWriter report = new();
+        RecoveryReport.Write(report, path, state, plan);
+        output.Write(output == Console.Out && TerminalSize.Width(file: 1) is { } width ? Words.Wrap(report.ToString(), width) : report.ToString());
+        if (isDryRun)
+        {
+            output.WriteLine("Nothing was changed, because this was a dry run.");
+            return;
+        }
+
+        output.Flush();
+        state.Replace(files, directory, plan);
+        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"""
+            Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {plan.Revision}.
+            The old data is in {directory.ArchivePath(plan.Cluster)}: delete it when you no longer need it.
+            Start it:  {plan.StartCommand(path)}
+            """));
+    }
+}

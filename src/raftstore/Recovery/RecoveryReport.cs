@@ -1,0 +1,134 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Kvctl.Output;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Node.Recovery;
+
+namespace RaftStore.Daemon.Recovery;
+
+/// <summary>Shows an operator what a data directory holds, what may be missing, and what a recovery would do.</summary>
+internal static class RecoveryReport
+{
+    /// <summary>Writes the report.</summary>
+    public static void Write(TextWriter output, string path, QuorumLossRecovery state, NewCluster plan)
+    {
+        KvView view = state.Store.Current;
+        output.WriteLine($"data directory   {path}");
+        output.WriteLine($"belongs to       node {state.Identity.Name} (id {state.Identity.Node}) of cluster {state.Identity.Cluster}, in term {state.Term}");
+        IEnumerable<string> members = state.Members.Members.Select(
+            member => $"{member.Name} at {member.PeerAddress}{(state.Members.IsLearner(member.Id) ? " (learner)" : "")}");
+        output.WriteLine($"members          {string.Join(", ", members)}");
+        output.WriteLine(state.Snapshot.Index == 0
+            ? "snapshot         none" : $"snapshot         up to entry {state.Snapshot.Index} of term {state.Snapshot.Term}");
+        if (state.Skipped.Count == 0)
+        {
+            output.WriteLine($"last entry       {state.Last.Index} of term {state.Last.Term}, at revision {view.Revision}; no entry before it is missing");
+            output.WriteLine($"known committed  up to entry {state.CommitIndex}, revision {state.CommittedRevision}");
+        }
+        else
+        {
+            output.WriteLine($"last entry       {state.Last.Index} of term {state.Last.Term}");
+            output.WriteLine($"last applied     {view.AppliedIndex}, at revision {view.Revision}; no entry before it is missing");
+        }
+
+        output.WriteLine(
+            $"holds            {Words.Count(view.KeyCount, "key")}, {Words.Count(view.StoredBytes, "byte")}, history from revision {view.CompactedRevision}");
+        output.WriteLine($"state hash       {view.Hash}, with every {(state.Skipped.Count == 0 ? "" : "other ")}entry applied");
+        if (state.TornBytes > 0)
+        {
+            output.WriteLine(
+                $"torn tail        {Words.Count(state.TornBytes, "byte")} of an unfinished write, left by a crash; nothing in it was acknowledged");
+        }
+
+        if (state.Quarantine is { } note)
+        {
+            output.WriteLine(
+                $"quarantined      at entry {note.Index} its state was {note.OwnHash}, but "
+                + $"{(note.HasMajority ? "a majority had" : "another member had")} {note.OtherHash}");
+        }
+
+        output.WriteLine();
+        if (state.Quarantine is { HasMajority: var hasMajority })
+        {
+            output.WriteLine(hasMajority
+                ? "This node's state was wrong." : "This node's state differed from another member's, and it is not known which one was right.");
+            output.WriteLine("The recovery rebuilds the state from the snapshot and the log. The log is right, but the snapshot may be wrong.");
+            output.WriteLine("If another member's directory is not quarantined and its last entry is at least as recent, recover that one instead.");
+        }
+
+        if (state.Mismatch is { } mismatch)
+        {
+            output.WriteLine($"This state is not the one that the node had: {mismatch}.");
+            output.WriteLine("Acknowledged writes may be missing from it. Prefer the version that wrote this log, or another member's directory.");
+        }
+
+        if (state.Skipped.Count == 0)
+        {
+            WriteDoubts(output, state);
+        }
+        else
+        {
+            WriteSkipped(output, state);
+        }
+
+        output.WriteLine();
+        output.WriteLine(
+            $"A recovery makes a new cluster in this directory, with all of this and the one member {plan.Name}. Its revision continues from "
+            + $"{plan.Revision}, and all earlier ones are compacted.");
+        output.WriteLine(
+            $"Do it only if {(state.Skipped.Count == 0 ? "a majority of the members is lost for good" : "no majority can apply that entry")}. Never start one "
+            + "of the other members again afterwards: they belong to the old cluster.");
+    }
+
+    private static void WriteSkipped(TextWriter output, QuorumLossRecovery state)
+    {
+        long first = state.Skipped[0].Id.Index;
+        long count = state.Last.Index - first + 1;
+        output.WriteLine($"Given up: entries {first} to {state.Last.Index}, with {Words.Count(state.SkippedRequests, "request")} of clients.");
+        output.WriteLine(state.AppliedIndex >= first
+            ? $"This node has applied entries {first} to {state.AppliedIndex} before, so their writes were probably acknowledged."
+            : "If no member could ever apply the first of them, none was acknowledged. Otherwise any may have been.");
+        foreach (SkippedEntry entry in state.Skipped)
+        {
+            output.WriteLine($"  entry {entry.Id.Index} of term {entry.Id.Term}: {entry.Description}");
+        }
+
+        if (count > state.Skipped.Count)
+        {
+            output.WriteLine($"  and {count - state.Skipped.Count} more");
+        }
+    }
+
+    private static void WriteDoubts(TextWriter output, QuorumLossRecovery state)
+    {
+        long doubtful = state.Last.Index - state.CommitIndex;
+        if (doubtful == 1)
+        {
+            output.WriteLine($"Entry {state.Last.Index} may or may not be committed, and so may or may not have been acknowledged. It is kept.");
+        }
+        else if (doubtful > 0)
+        {
+            output.WriteLine(
+                $"Entries {state.CommitIndex + 1} to {state.Last.Index} ({doubtful}) may or may not be committed, and so may or may not have been "
+                + $"acknowledged. They are kept.");
+        }
+        else
+        {
+            output.WriteLine("Every entry here is known to be committed.");
+        }
+
+        if (!state.Members.IsSoleVoter(state.Identity.Node))
+        {
+            output.WriteLine(
+                $"Writes after entry {state.Last.Index} may be missing: the other members may have acknowledged some without this node, and nothing here "
+                + $"can tell.");
+            output.WriteLine(
+                "If you have another member's directory, run this with --dry-run there too. Recover the one whose last entry has the higher term, or the "
+                + "higher index if the terms are equal.");
+        }
+        else
+        {
+            output.WriteLine("No acknowledged write is missing: this was the only member with a vote.");
+        }
+    }
+}
