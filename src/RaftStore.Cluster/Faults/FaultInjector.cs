@@ -3,7 +3,6 @@ using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Api.Http;
 
 namespace RaftStore.Cluster.Faults;
 
@@ -53,7 +52,7 @@ internal sealed class FaultInjector : IDisposable
             FaultPlan plan = change(_plan);
             Volatile.Write(ref _plan, plan);
             Apply(plan);
-            FaultLog.Changed(_log, FaultsJson.Describe(plan));
+            FaultLog.Changed(_log, plan.ToString());
             return plan;
         }
     }

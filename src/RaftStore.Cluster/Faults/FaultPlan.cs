@@ -50,8 +50,15 @@ internal sealed record FaultPlan
         TickFactor = change.TickFactor ?? TickFactor,
     };
 
-    private static ImmutableSortedDictionary<string,
-        PeerFault> With(ImmutableSortedDictionary<string, PeerFault> faults, IReadOnlyList<string> peers, PeerFault fault)
+    /// <summary>One line for the log, in the format of <c>/v1/faults</c>.</summary>
+    public override string ToString() => IsNone ? "none"
+        : FormattableString.Invariant($$"""{"to":[{{Describe(To)}}],"from":[{{Describe(From)}}],"stallLogMs":{{LogStallMs}},"tickFactor":{{TickFactor}}}""");
+
+    private static string Describe(ImmutableSortedDictionary<string, PeerFault> faults) => string.Join(',', faults.Select(
+        fault => $$"""{"peer":"{{fault.Key}}","drop":{{(fault.Value.Drops ? "true" : "false")}},"delayMs":{{fault.Value.DelayMs}}}"""));
+
+    private static ImmutableSortedDictionary<string, PeerFault> With(
+        ImmutableSortedDictionary<string, PeerFault> faults, IReadOnlyList<string> peers, PeerFault fault)
     {
         foreach (string peer in peers)
         {

@@ -47,6 +47,7 @@ public sealed class NodeHost : IAsyncDisposable
     private readonly PeerIdentity _self;
     private readonly StartProgress _progress;
     private readonly TaskCompletionSource<Replica> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _shutdown = new();
     private readonly Lock _gate = new();
 
     /// <summary>Held while the node starts and while it stops, so that the two never overlap.</summary>
@@ -110,6 +111,9 @@ public sealed class NodeHost : IAsyncDisposable
     /// <summary>What a node without a cluster is waiting for; null if it is only loading its own data.</summary>
     public string? WaitsFor => Volatile.Read(ref _admission)?.Detail is { Length: > 0 } detail ? detail : null;
 
+    /// <summary>Cancelled when the server begins to shut down, while the node still serves its last requests.</summary>
+    public CancellationToken Stopping => _shutdown.Token;
+
     /// <summary>The node's clock. Deadlines passed to the node are times on it.</summary>
     public NodeClock Clock { get; } = new();
 
@@ -127,6 +131,10 @@ public sealed class NodeHost : IAsyncDisposable
 
     /// <summary>The node, or null while forming.</summary>
     public Replica? Replica => Running?.Replica;
+
+    /// <summary>The replica, for callers that run only after the start.</summary>
+    /// <exception cref="InvalidOperationException">The node has not started.</exception>
+    public Replica StartedReplica => Replica ?? throw new InvalidOperationException("The node has not started.");
 
     /// <summary>Completes with the node once it is there.</summary>
     public Task<Replica> WaitUntilStartedAsync(CancellationToken cancel) => _started.Task.WaitAsync(cancel);
@@ -172,8 +180,12 @@ public sealed class NodeHost : IAsyncDisposable
     /// <exception cref="IOException">The peer address cannot be bound (exit code 2).</exception>
     public Task StartAsync(CancellationToken cancellation) => Task.Run(Start, cancellation);
 
-    /// <summary>Ends the startup if the node is still reading its disk. It then leaves nothing running.</summary>
-    public void AbandonStart() => _progress.Abandon();
+    /// <summary>Cancels <see cref="Stopping"/>, and ends the startup if the node is still reading its disk.</summary>
+    public void BeginShutdown()
+    {
+        _progress.Abandon();
+        _shutdown.Cancel();
+    }
 
     /// <summary>Asks who answers at a peer address.</summary>
     /// <param name="peer">host:port.</param>

@@ -2,10 +2,9 @@ using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Hosting;
 using RaftStore.Services.Limits;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Connections;
 
@@ -24,8 +23,7 @@ internal sealed class ClientConnections
     /// <summary>The most connections to <c>--metrics-listen</c>. They come out of the reserve of open files.</summary>
     private const int MaxMetricsConnections = 32;
 
-    private readonly NodeHost _host;
-    private readonly NodeReadiness _readiness;
+    private readonly NodeService _host;
     private readonly ClientLimits _clients;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
@@ -33,9 +31,9 @@ internal sealed class ClientConnections
     private readonly ConnectionLimiter _metricsLimiter;
 
     /// <summary>Sets the limits by the settings, the memory and the files that the process may open.</summary>
-    public ClientConnections(NodeHost host, NodeReadiness readiness, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
+    public ClientConnections(NodeService host, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
-        (_host, _readiness, _clients, _settings, _log) = (host, readiness, clients, settings, loggers.CreateLogger("RaftStore.Http"));
+        (_host, _clients, _settings, _log) = (host, clients, settings, loggers.CreateLogger("RaftStore.Http"));
         _unread = new SlowClientLimiter(SlowClientLimiter.PlacesMaxFor(settings.MaxMemoryBytes));
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / 64 / StreamBytes, 512, 16 << 10);
         int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
@@ -70,10 +68,10 @@ internal sealed class ClientConnections
         endpoint.Use(next => connection => AdmitAsync(connection, next));
         if (_host.ClientCertificates is { } certificates)
         {
-            new ClientTls(certificates, _readiness, _settings).AddTo(endpoint);
+            new ClientTls(certificates, _host, _settings).AddTo(endpoint);
         }
 
-        endpoint.Use(next => connection => _readiness.IsServing || !Http2Detection.IsHttp2(connection)
+        endpoint.Use(next => connection => _host.IsServing || !Http2Detection.IsHttp2(connection)
             ? StartHttpAsync(connection, next) : StartWhenServingAsync(connection, next));
     }
 
@@ -106,8 +104,8 @@ internal sealed class ClientConnections
     /// <summary>A gRPC client sends calls on a connection as soon as the server has spoken. Until then it uses the other nodes.</summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        await _readiness.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (_readiness.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
+        await _host.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (_host.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
     }
 
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)

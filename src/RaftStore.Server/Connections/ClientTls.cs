@@ -8,13 +8,12 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
-using RaftStore.Kvctl.Sessions;
-using RaftStore.Server.Hosting;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Connections;
 
 /// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the authority of the client's certificate is removed.</summary>
-internal sealed class ClientTls(TlsFiles files, NodeReadiness readiness, ServerSettings settings)
+internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings)
 {
     /// <summary>HTTP/1.1 can announce the end of a connection only in an answer. A client that asks nothing for this long is closed without that.</summary>
     private const int IdleMs = 1000;
@@ -49,7 +48,7 @@ internal sealed class ClientTls(TlsFiles files, NodeReadiness readiness, ServerS
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
 
             // Until the node serves, HTTP/2 connections wait. Probes offer HTTP/1.1 too, and gRPC clients do not.
-            ApplicationProtocols = readiness.IsServing
+            ApplicationProtocols = node.IsServing
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),

@@ -1,6 +1,6 @@
 using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
-using RaftStore.Node.Runtime;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Health;
 
@@ -8,15 +8,15 @@ namespace RaftStore.Server.Health;
 internal static class Alarms
 {
     /// <summary>Those that are active on a node: puts are refused for lack of room, or its data is wrong.</summary>
-    public static IEnumerable<AlarmType> Of(Replica replica)
+    public static IEnumerable<AlarmType> Of(NodeService host)
     {
         // One value that is far too long does not make the store full.
-        if (replica.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUse.Of(view, ownBytes: 0).IsNearlyFull)))
+        if (host.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUse.Of(view, ownBytes: 0).IsNearlyFull)))
         {
             yield return AlarmType.Nospace;
         }
 
-        if (replica.Status.Divergence is not null)
+        if (host.Status.Divergence is not null)
         {
             yield return AlarmType.Corrupt;
         }

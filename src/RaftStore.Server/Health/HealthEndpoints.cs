@@ -1,14 +1,14 @@
 using System.Text;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Server.Api.Http;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Health;
 
 /// <summary><c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the paths, parameters and names of checks that etcd 3.5.30 has. They ignore unknown
 /// parameters: a probe that fails gets a node restarted.</summary>
-internal sealed class HealthEndpoints(NodeHost host, RequestGate gate, CommonHeaders common)
+internal sealed class HealthEndpoints(NodeService host, RequestGate gate, CommonHeaders common)
 {
     /// <summary>Probes give up soon, so a node that needs longer than this to confirm a read is not ready.</summary>
     private const int ConfirmTimeoutMs = 1000;
@@ -25,7 +25,7 @@ internal sealed class HealthEndpoints(NodeHost host, RequestGate gate, CommonHea
         Check[] ready =
         [
             new("running", () => new(gate.IsStopping ? "shutting down" : null)),
-            new("data_corruption", () => new(host.Replica?.Status.Divergence is null ? null : "the state differs from the others'; run kvctl member repair")),
+            new("data_corruption", () => new(host.StatusOrNull?.Divergence is null ? null : "the state differs from the others'; run kvctl member repair")),
             new("serializable_read", () => new(CheckState())),
             new("linearizable_read", CheckReadAsync),
         ];
@@ -70,10 +70,10 @@ internal sealed class HealthEndpoints(NodeHost host, RequestGate gate, CommonHea
     private async ValueTask<Problem?> HealthAsync(HttpContext context, ApiRequest request)
     {
         IQueryCollection query = context.Request.Query;
-        string? fault = host.Replica is not { } replica ? host.PhaseDetail
-            : Alarms.Of(replica).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm ? $"ALARM {alarm}"
+        string? fault = !host.IsStarted ? host.PhaseDetail
+            : Alarms.Of(host).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm ? $"ALARM {alarm}"
             : query["serializable"] == "true" ? null
-            : replica.Status.Leader.IsNone ? "RAFT NO LEADER"
+            : host.Status.Leader.IsNone ? "RAFT NO LEADER"
             : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : null;
         context.Response.StatusCode = fault is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         WholeBody.WriteJson(context.Response, json =>
@@ -89,9 +89,9 @@ internal sealed class HealthEndpoints(NodeHost host, RequestGate gate, CommonHea
         return null;
     }
 
-    private string? CheckState() => host.Replica is not { } replica ? host.PhaseDetail : replica.Status.Loading is { } loading
+    private string? CheckState() => !host.IsStarted ? host.PhaseDetail : host.Status.Loading is { } loading
         ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB") : null;
 
-    private async ValueTask<string?> CheckReadAsync() => host.Replica is not { } replica
-        ? host.PhaseDetail : Outcomes.OfRead(await replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs))?.Detail;
+    private async ValueTask<string?> CheckReadAsync() => !host.IsStarted
+        ? host.PhaseDetail : Outcomes.OfRead(await host.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;
 }

@@ -1,11 +1,10 @@
 using RaftStore.Cluster.Hosting;
-using RaftStore.Server.Api.Http;
 
 namespace RaftStore.Server.Hosting;
 
 /// <summary>Starts the node once the client ports are bound, so that a port in use leaves nothing on disk, and stops it after the last request
 /// is answered.</summary>
-internal sealed class NodeHostService(NodeHost host, HttpApi api, IHostApplicationLifetime lifetime, ILoggerFactory loggers) : IHostedLifecycleService
+internal sealed class NodeHostService(NodeHost host, IHostApplicationLifetime lifetime, ILoggerFactory loggers) : IHostedLifecycleService
 {
     /// <summary>Time limit for stopping the node. Nothing is lost if it is exceeded.</summary>
     private static readonly TimeSpan StopLimit = TimeSpan.FromSeconds(10);
@@ -19,11 +18,10 @@ internal sealed class NodeHostService(NodeHost host, HttpApi api, IHostApplicati
         lifetime.ApplicationStopping.Register(() =>
         {
             ServerLog.Stopping(_logger);
-            host.AbandonStart();
 
             // Another node takes over while the last requests are answered, so that clients of the other nodes hardly notice.
             _ = host.TransferLeadershipAsync();
-            api.BeginStopping();
+            host.BeginShutdown();
         });
         return Task.CompletedTask;
     }

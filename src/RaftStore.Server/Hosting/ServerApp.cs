@@ -17,8 +17,13 @@ using RaftStore.Services.Audit;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
+using RaftStore.Services.Locks;
 using RaftStore.Services.Members;
+using RaftStore.Services.Memory;
+using RaftStore.Services.Status;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Hosting;
 
@@ -88,7 +93,12 @@ internal static class ServerApp
             services.GetRequiredService<ClientLimits>(), settings.Audit is { } audit
                 ? new AuditLog(audit, settings.Name, services.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Audit")) : null));
         builder.Services.AddSingleton<NodeQuota>();
-        builder.Services.AddSingleton<StoreService>();
+        builder.Services.AddSingleton<NodeService>();
+        builder.Services.AddSingleton<KvService>();
+        builder.Services.AddSingleton<WatchService>();
+        builder.Services.AddSingleton<LeaseService>();
+        builder.Services.AddSingleton<LockService>();
+        builder.Services.AddSingleton<MemoryService>();
         builder.Services.AddSingleton<MemberService>();
         builder.Services.AddSingleton<AuthService>();
         builder.Services.AddSingleton<BackupService>();
@@ -96,7 +106,7 @@ internal static class ServerApp
         builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
         builder.Services.AddSingleton<HttpApi>();
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageRoomBytes);
-        builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<StoreService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
+        builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<KvService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
         builder.Services.AddHostedService<NodeHostService>();
         builder.Services.AddHostedService(services => services.GetRequiredService<NodeReadiness>());
 

@@ -17,7 +17,7 @@ namespace RaftStore.Server.Metrics;
 
 /// <summary><c>/metrics</c>. Names and labels are listed in <c>docs/http-api.md</c>.</summary>
 internal sealed class MetricsEndpoint(
-    NodeHost host, HttpMetrics http, AccessControl access, ConnectionLimiter connections, CommonHeaders common, ServerSettings settings,
+    NodeService host, HttpMetrics http, AccessControl access, ConnectionLimiter connections, CommonHeaders common, ServerSettings settings,
     Func<MemoryUsage> measureMemory)
 {
     /// <summary>Answers a scrape.</summary>
@@ -26,19 +26,19 @@ internal sealed class MetricsEndpoint(
         PrometheusText text = new();
         text.Family("raftstore_build_info", "gauge", "Always 1; its label is the version.");
         text.Sample("raftstore_build_info", $"version=\"{ServerVersion.Text}\"", 1);
-        text.Single("raftstore_formed", "gauge", "1 once the node belongs to a formed cluster.", host.Replica is null ? 0 : 1);
-        if (host.Replica is { } replica)
+        text.Single("raftstore_formed", "gauge", "1 once the node belongs to a formed cluster.", host.IsStarted ? 1 : 0);
+        if (host.IsStarted)
         {
-            text.CommonLabels = $"group=\"{replica.Group}\"";
-            WriteRaft(text, replica.Status, host.Clock.NowMs);
-            WriteWork(text, replica.Counters);
-            if (replica.View is { } view)
+            text.CommonLabels = $"group=\"{host.Group}\"";
+            WriteRaft(text, host.Status, host.Clock.NowMs);
+            WriteWork(text, host.Counters);
+            if (host.View is { } view)
             {
                 WriteStore(text, view, QuotaUse.Of(view, settings.QuotaBytes));
             }
 
             text.CommonLabels = "";
-            WriteMemory(text, replica.Status, measureMemory());
+            WriteMemory(text, host.Status, measureMemory());
         }
 
         text.Family("raftstore_certificate_expiry_timestamp_seconds", "gauge", "When a certificate of this node stops being valid.");

@@ -24,7 +24,7 @@ internal readonly record struct AuthDecision(AuthChange? Change, Problem? Proble
 internal sealed record NewToken(string Token, long ExpiresMs);
 
 /// <summary>Shows and changes users, roles and tokens, for every API.</summary>
-internal sealed class AuthService(StoreService store, Permissions permissions, Passwords passwords, Authenticator authenticator, ServerSettings settings)
+internal sealed class AuthService(KvService store, Permissions permissions, Passwords passwords, Authenticator authenticator, ServerSettings settings)
 {
     /// <summary>True if rights are checked, as far as this node knows.</summary>
     public bool IsEnabled => permissions.Rules is { IsEnabled: true };

@@ -5,7 +5,6 @@ using System.Threading.Channels;
 using System.Threading.RateLimiting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
-using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Audit;

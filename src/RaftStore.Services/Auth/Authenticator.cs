@@ -90,7 +90,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
             {
                 LoginCommand command = LoginCommand.Extend(new Login(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
                 ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
-                if ((await host.Replica!.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
+                if ((await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
                 {
                     Volatile.Write(ref known.ExtendedMs, extendedMs);
                 }

@@ -30,7 +30,7 @@ internal sealed class Permissions(NodeHost host)
 
     /// <summary>Checks a call by the newest rules of the cluster, for a change that does not go through the state machine.</summary>
     public async ValueTask<Problem?> CheckNewestAsync(ServiceCall call, long deadlineMs) =>
-        Outcomes.BeforeWrite(await host.Replica!.ConfirmReadAsync(deadlineMs)) ?? Check(call);
+        Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
     /// <summary>This node has just confirmed with the others that its state is the newest.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
@@ -62,10 +62,8 @@ internal sealed class Permissions(NodeHost host)
             : null;
     }
 
-    /// <summary>The error for somebody who asked for what they may not have. It does not tell whether it exists.</summary>
-    public static Problem Refuse(bool isKnown) => isKnown
-        ? new Problem(ProblemType.Forbidden, "You have no right to that. Ask somebody with the right 'auth' for a role that has it.")
-        : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");
+    /// <inheritdoc cref="Outcomes.Denied"/>
+    public static Problem Refuse(bool isKnown) => Outcomes.Denied(isKnown);
 
     /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again when they get it.</summary>
     public static Problem LoginEnded()

@@ -28,7 +28,7 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
         {
             return Interlocked.Increment(ref _streams) > MaxStreams
                 ? new Problem(ProblemType.Overloaded, $"This node is already sending {MaxStreams} snapshots. Ask another node, or try again later.")
-                : await CaptureAndSendAsync(host.Replica!, call, isStale, send);
+                : await CaptureAndSendAsync(host.StartedReplica, call, isStale, send);
         }
         catch (RevisionCompactedException)
         {

@@ -1,7 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
-using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Errors;
 
@@ -101,7 +100,7 @@ internal static class Outcomes
             result.Version == 0
                 ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."
                 : $"A comparison failed, and the failure branch was applied by revision {result.Revision}. The response was too long to keep. Read the keys."),
-        KvStatus.Forbidden or KvStatus.Unauthenticated => Permissions.Refuse(isKnown: result.Status == KvStatus.Forbidden),
+        KvStatus.Forbidden or KvStatus.Unauthenticated => Denied(isKnown: result.Status == KvStatus.Forbidden),
         KvStatus.TooManyKeys => new Problem(ProblemType.Overloaded,
             "The cluster remembers as many of your idempotency keys as it can. Try again later, or write without a key."),
         _ => throw new ArgumentOutOfRangeException(nameof(result), result.Status, "Unknown command status."),
@@ -136,4 +135,9 @@ internal static class Outcomes
             "The read could not be confirmed in time: no majority answered, or this node is behind. Try again, ask another node, or use consistency=stale."),
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
+
+    /// <summary>The error for somebody who asked for what they may not have. It does not tell whether it exists.</summary>
+    public static Problem Denied(bool isKnown) => isKnown
+        ? new Problem(ProblemType.Forbidden, "You have no right to that. Ask somebody with the right 'auth' for a role that has it.")
+        : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");
 }

@@ -9,7 +9,7 @@ namespace RaftStore.Services.Keys;
 /// <remarks>An async method could do the same, but would allocate memory for each read.</remarks>
 internal readonly struct PendingRead
 {
-    private readonly StoreService? _store;
+    private readonly KvService? _store;
     private readonly Problem? _refused;
     private readonly ServiceCall _call;
     private readonly ReadConstraints _terms;
@@ -20,7 +20,7 @@ internal readonly struct PendingRead
     /// <param name="call">Who reads.</param>
     /// <param name="terms">How recent the state must be.</param>
     /// <param name="recent">Completes when this node is that recent, or cannot be.</param>
-    public PendingRead(StoreService store, in ServiceCall call, in ReadConstraints terms, ValueTask<RefusalReason> recent)
+    public PendingRead(KvService store, in ServiceCall call, in ReadConstraints terms, ValueTask<RefusalReason> recent)
     {
         _store = store;
         _call = call;

@@ -25,7 +25,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
     /// the branch that a transaction takes, and whether a write is a repetition.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
-        Replica replica = host.Replica!;
+        Replica replica = host.StartedReplica;
         if (await replica.ConfirmReadAsync(DeadlineMs) != RefusalReason.None || !IsExceeded(moreBytes)
             || replica.View is not { Limits.IsReadOnly: false } view)
         {
@@ -49,7 +49,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
         using PeriodicTimer timer = new(Interval);
         while (settings.QuotaBytes > 0 && await timer.WaitForNextTickAsync(stoppingToken))
         {
-            if (IsExceeded(moreBytes: 0) && host.Replica!.View is { Limits.IsReadOnly: false })
+            if (IsExceeded(moreBytes: 0) && host.StartedReplica.View is { Limits.IsReadOnly: false })
             {
                 await EnforceAsync(moreBytes: 0);
             }

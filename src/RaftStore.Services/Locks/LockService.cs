@@ -4,25 +4,18 @@ using RaftStore.Kv.Tables;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Leases;
 
 namespace RaftStore.Services.Locks;
 
 /// <summary>Takes locks for callers, and waits in the queue for them. Any thread.</summary>
-internal sealed class LockService(NodeHost host, StoreService store) : IDisposable
+internal sealed class LockService(NodeHost host, KvService store, LeaseService leases, Permissions permissions)
 {
     /// <summary>How often the next in the queue looks whether the lock is free, in milliseconds.</summary>
     private const int NextLooksMs = 5;
 
     /// <summary>How often the others look.</summary>
     private const int OthersLookMs = 250;
-
-    private readonly CancellationTokenSource _stopping = new();
-
-    /// <summary>From now on nobody waits: the process is about to end.</summary>
-    public void BeginStopping() => _stopping.Cancel();
-
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
 
     /// <summary>Takes a lock.</summary>
     /// <param name="request">What to take; this method decides about ticket and waiting.</param>
@@ -52,7 +45,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
             call = call with { Guard = null };
         }
 
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, _stopping.Token);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
         while (true)
         {
             request = request with { Ticket = Random.Shared.NextInt64(1, long.MaxValue), Waits = waitMs > 0, Exists = isOnce };
@@ -73,7 +66,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
             }
 
             long? waited = await WaitAsync(call, claim, request.TtlMs, endMs, end.Token);
-            if (!store.MayTakeLock(call.Caller, request.Name))
+            if (!MayTakeLock(call.Caller, request.Name))
             {
                 // They have lost the right while they waited.
                 await LeaveAsync(call, claim, new CancellationToken(canceled: true));
@@ -110,7 +103,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
 
     private Problem Held(string name) => new(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")
     {
-        Owner = host.Replica!.View?.Table<LocksView>().Holder(name)?.Owner,
+        Owner = host.StartedReplica.View?.Table<LocksView>().Holder(name)?.Owner,
     };
 
     /// <summary>Leaves the queue after a wait that has ended.</summary>
@@ -127,7 +120,7 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
         }
 
         return left.Result.Version > 0 ? (claim with { Token = left.Result.Version }, null)
-            : (null, _stopping.IsCancellationRequested ? Outcomes.ShuttingDown() : Held(claim.Name));
+            : (null, host.Stopping.IsCancellationRequested ? Outcomes.ShuttingDown() : Held(claim.Name));
     }
 
     /// <summary>Waits until a claim holds its lock, and renews its lease meanwhile.</summary>
@@ -137,15 +130,15 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
         for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
         {
             // This node may not have applied the claim yet; then it is not there.
-            LocksView? locks = host.Replica!.View?.Table<LocksView>();
+            LocksView? locks = host.StartedReplica.View?.Table<LocksView>();
             long token = locks?.Find(claim.Name, claim.Lease)?.Token ?? 0;
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
                 // This node may be behind, and the claim over. Only the log knows. And a new holder needs its whole time to live.
-                ChangeOutcome renewed = await store.RenewLeaseAsync(call with { Caller = Caller.Cluster }, claim.Lease);
+                ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 
                 // A lease that has keys outlives its claim.
-                bool isClaimGone = renewed.Problem is null && host.Replica!.View?.Table<LocksView>().Find(claim.Name, claim.Lease) is null;
+                bool isClaimGone = renewed.Problem is null && host.StartedReplica.View?.Table<LocksView>().Find(claim.Name, claim.Lease) is null;
                 if (isClaimGone || renewed.Problem?.Type == ProblemType.LeaseNotFound)
                 {
                     return null;
@@ -165,4 +158,8 @@ internal sealed class LockService(NodeHost host, StoreService store) : IDisposab
 
         return 0;
     }
+
+    /// <summary>Whether somebody may hold a lock, by the newest rules that this node knows.</summary>
+    private bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
+        || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.PermissionsOf(caller.Account));
 }

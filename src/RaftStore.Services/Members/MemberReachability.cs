@@ -28,7 +28,7 @@ internal sealed class MemberReachability(NodeHost host)
     /// refuses it while the old member has its name. If something answers already, it must be the new member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
-        Configuration members = host.Replica!.Status.Configuration;
+        Configuration members = host.StartedReplica.Status.Configuration;
         string old = members.Find(replaced)?.PeerAddress ?? added.Peer;
         Task<PeerProbe> asking = host.ProbeAsync(added.Peer, TimeoutMs);
         if (replaced == host.Id || ((old == added.Peer ? await asking : await host.ProbeAsync(old, TimeoutMs)).Node is { } alive && IsMember(alive, replaced)))
@@ -62,7 +62,7 @@ internal sealed class MemberReachability(NodeHost host)
 
     /// <summary>The error to show if an operator adds a member whose name is taken, because starting a node would not help then. Null if a node asks to join
     /// by itself: it may be restarting, and must be told what is wrong with its address.</summary>
-    private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.Replica!.Status.Configuration.Members.FirstOrDefault(
+    private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,
             $"The name {added.Name} is taken by the member with the id {present.Id}, at {present.PeerAddress}. Choose another name, or remove or replace "
@@ -89,7 +89,7 @@ internal sealed class MemberReachability(NodeHost host)
     /// <summary>True for a founder whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
     private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } founders }
         && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
-            && host.Replica!.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);
+            && host.StartedReplica.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);
 
     private bool IsMember(PeerInfo found, NodeId member) => found.Stage == NodeStage.Formed && found.Cluster == host.Cluster && found.Id == member;
 }

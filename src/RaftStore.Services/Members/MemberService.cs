@@ -33,7 +33,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
 
     private readonly MemberReachability _reachability = new(host);
 
-    private Replica Replica => host.Replica!;
+    private Replica Replica => host.StartedReplica;
 
     private Configuration Members => Replica.Status.Configuration;
 

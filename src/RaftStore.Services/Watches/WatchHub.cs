@@ -105,7 +105,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
             if (!_isFollowing)
             {
                 (_isFollowing, _suspected, _stall) = (true, WatchStall.None, WatchStall.None);
-                _unseen = host.Replica!.OpenReader(ReaderKind.Node);
+                _unseen = host.StartedReplica.OpenReader(ReaderKind.Node);
                 Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
                 _ = Task.Run(FollowAsync);
             }
@@ -141,7 +141,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     {
         try
         {
-            while (await FollowOnceAsync(host.Replica!))
+            while (await FollowOnceAsync(host.StartedReplica))
             {
                 int watches = _told.Sum(group => group.Members);
                 if (watches >= WatchesPerMs)

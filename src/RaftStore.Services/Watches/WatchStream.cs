@@ -173,7 +173,7 @@ internal sealed class WatchStream : IDisposable
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
         bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
-        if (_isInFuture && _host.Replica!.View is { } latest && latest.Revision >= Revision)
+        if (_isInFuture && _host.StartedReplica.View is { } latest && latest.Revision >= Revision)
         {
             _isInFuture = false;
             if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
@@ -188,14 +188,14 @@ internal sealed class WatchStream : IDisposable
         if (isInGroup)
         {
             ReleasePermit();
-            CheckRights(_host.Replica!.View);
+            CheckRights(_host.StartedReplica.View);
             Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
             return into.Count > 0;
         }
 
         // After a long silence, history may no longer reach back to the last read. It does not have to.
         Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
-        Replica replica = _host.Replica!;
+        Replica replica = _host.StartedReplica;
         using KvReader? reader = replica.OpenReader();
         if (reader?.View is not { } view || replica.Status.Divergence is not null || Revision > view.Revision)
         {

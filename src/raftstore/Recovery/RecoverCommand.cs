@@ -2,10 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using RaftStore.Cluster.Settings;
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
-using RaftStore.Kvctl.Output;
-using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Recovery;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
@@ -105,9 +102,7 @@ internal static class RecoverCommand
         (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
         NewCluster plan = NewCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
             ?? throw new SettingsException($"{Name}: {HistoryFork.TooHigh} Give a smaller --bump-revision.");
-        using StringWriter report = new();
-        RecoveryReport.Write(report, path, state, plan);
-        output.Write(output == Console.Out && TerminalSize.Width(file: 1) is { } width ? Words.Wrap(report.ToString(), width) : report.ToString());
+        RecoveryReport.Write(output, path, state, plan);
         if (isDryRun)
         {
             output.WriteLine("Nothing was changed, because this was a dry run.");

@@ -1,7 +1,4 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
-using RaftStore.Kvctl.Output;
-using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Recovery;
 
 namespace RaftStore.Daemon.Recovery;
@@ -32,12 +29,12 @@ internal static class RecoveryReport
         }
 
         output.WriteLine(
-            $"holds            {Words.Count(view.KeyCount, "key")}, {Words.Count(view.StoredBytes, "byte")}, history from revision {view.CompactedRevision}");
+            $"holds            {Count(view.KeyCount, "key")}, {Count(view.StoredBytes, "byte")}, history from revision {view.CompactedRevision}");
         output.WriteLine($"state hash       {view.Hash}, with every {(state.Skipped.Count == 0 ? "" : "other ")}entry applied");
         if (state.TornBytes > 0)
         {
             output.WriteLine(
-                $"torn tail        {Words.Count(state.TornBytes, "byte")} of an unfinished write, left by a crash; nothing in it was acknowledged");
+                $"torn tail        {Count(state.TornBytes, "byte")} of an unfinished write, left by a crash; nothing in it was acknowledged");
         }
 
         if (state.Quarantine is { } note)
@@ -84,7 +81,7 @@ internal static class RecoveryReport
     {
         long first = state.Skipped[0].Id.Index;
         long count = state.Last.Index - first + 1;
-        output.WriteLine($"Given up: entries {first} to {state.Last.Index}, with {Words.Count(state.SkippedRequests, "request")} of clients.");
+        output.WriteLine($"Given up: entries {first} to {state.Last.Index}, with {Count(state.SkippedRequests, "request")} of clients.");
         output.WriteLine(state.AppliedIndex >= first
             ? $"This node has applied entries {first} to {state.AppliedIndex} before, so their writes were probably acknowledged."
             : "If no member could ever apply the first of them, none was acknowledged. Otherwise any may have been.");
@@ -131,4 +128,6 @@ internal static class RecoveryReport
             output.WriteLine("No acknowledged write is missing: this was the only member with a vote.");
         }
     }
+
+    private static string Count(long count, string noun) => FormattableString.Invariant($"{count} {noun}{(count == 1 ? "" : "s")}");
 }

@@ -50,11 +50,11 @@ public sealed class FaultsJsonTests
             .With(Read("""{"to":["n2"],"drop":false}"""));
 
         Assert.Equal("""{"to":[{"peer":"n3","drop":true,"delayMs":0}],"from":[{"peer":"n2","drop":false,"delayMs":9}],"stallLogMs":3,"tickFactor":2}""",
-            FaultsJson.Describe(plan));
+            plan.ToString());
         Assert.False(plan.IsNone);
         FaultPlan healed = plan.With(Read("""{"to":["n3"],"from":["n2"],"drop":false,"stallLogMs":0,"tickFactor":1}"""));
         Assert.True(healed.IsNone);
-        Assert.Equal("none", FaultsJson.Describe(healed));
+        Assert.Equal("none", healed.ToString());
     }
 
     private static FaultChange Read(string body)

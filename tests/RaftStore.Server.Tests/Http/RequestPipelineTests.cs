@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Metrics;
@@ -10,6 +9,7 @@ using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Limits;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Http;
 
@@ -19,6 +19,7 @@ public sealed class RequestPipelineTests : IDisposable
 {
     private const string Path = "/other.Api/Call";
 
+    private readonly CancellationTokenSource _stopping = new();
     private readonly RequestGate _gate;
     private readonly ClientLimits _limits;
     private readonly HttpMetrics _metrics;
@@ -27,10 +28,10 @@ public sealed class RequestPipelineTests : IDisposable
 
     public RequestPipelineTests(OneNode node)
     {
-        NodeHost host = node.Server.Service<NodeHost>();
+        NodeService host = node.Server.Service<NodeService>();
         CommonHeaders common = new(host, "solo");
         ServerSettings settings = node.Server.Service<ServerSettings>() with { RequestsPerSecond = 2 };
-        _gate = new RequestGate(host, settings, common);
+        _gate = new RequestGate(host, settings, common, _stopping.Token);
         _limits = new ClientLimits(settings);
         RouteTable routes = new(
             [new ApiRoute("other", Path, "POST", Needs.State, Right.Keys, Handle: null)],
@@ -47,7 +48,11 @@ public sealed class RequestPipelineTests : IDisposable
             new LeaderRedirect(host, common), _metrics, new FailedRequests(host, common, NullLogger.Instance));
     }
 
-    public void Dispose() => _limits.Dispose();
+    public void Dispose()
+    {
+        _limits.Dispose();
+        _stopping.Dispose();
+    }
 
     [Fact]
     public async Task Route_WithoutHandler_IsPassedOnAndCounted()
@@ -79,7 +84,7 @@ public sealed class RequestPipelineTests : IDisposable
     [Fact]
     public async Task Route_ServerStops_IsRefused()
     {
-        _gate.BeginStopping();
+        _stopping.Cancel();
 
         Assert.Equal((StatusCodes.Status503ServiceUnavailable, 0), (await AskAsync(Path), _passedOn));
     }

@@ -5,7 +5,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>gzip for gRPC requests, with a limit on what a message may grow to. The memory budget counts only the bytes that arrive.</summary>
-internal sealed class BoundedGzip(StoreService store) : ICompressionProvider
+internal sealed class BoundedGzip(KvService store) : ICompressionProvider
 {
     /// <summary>What etcd allows beyond its limit for a request, in bytes.</summary>
     private const int RoomBytes = 512 << 10;

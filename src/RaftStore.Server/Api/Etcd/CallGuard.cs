@@ -1,13 +1,13 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Ends calls that must not go on: of clients that want to be told if there is no leader, and streams when the node shuts down.</summary>
-internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDisposable
+internal sealed class CallGuard(NodeService host, ServerSettings settings)
 {
     /// <summary>Clients set this metadata to <c>true</c> if they want to know that there is no leader.</summary>
     private const string LeaderHeader = "hasleader";
@@ -15,21 +15,14 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     /// <summary>A stream ends after this many election timeouts without a leader.</summary>
     private const int MaxTimeouts = 3;
 
-    private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
     private Task _leaderLost = Task.CompletedTask;
 
     /// <summary>Cancelled when the node shuts down.</summary>
-    public CancellationToken Stopping => _stopping.Token;
+    public CancellationToken Stopping => host.Stopping;
 
     /// <summary>The memory that all calls share.</summary>
     public CallMemory Memory { get; } = new(host.Budget);
-
-    /// <summary>From now on streams end: the process is about to.</summary>
-    public void BeginStopping() => _stopping.Cancel();
-
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
 
     /// <summary>Checks a call when it begins. As in etcd, a member that is to stay a learner sends its clients elsewhere.</summary>
     public void Check(HttpContext context, object request)
@@ -49,12 +42,12 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     public async Task RunAsync(HttpContext context, EtcdCall call, Func<EtcdCall, Task> answer)
     {
         CheckLeader(context);
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, _stopping.Token);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, host.Stopping);
         Task answering = answer(call with { Cancelled = end.Token });
         Task lost = WantsLeader(context) ? WhenLeaderIsLostAsync().WaitAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
         Task first = await Task.WhenAny(answering, lost);
         await end.CancelAsync();
-        if (first == answering && !_stopping.IsCancellationRequested)
+        if (first == answering && !host.Stopping.IsCancellationRequested)
         {
             try
             {
@@ -73,7 +66,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
         }
 
         await answering.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        throw _stopping.IsCancellationRequested ? EtcdErrors.Stopped()
+        throw host.Stopping.IsCancellationRequested ? EtcdErrors.Stopped()
             : call.Cancelled.IsCancellationRequested ? new OperationCanceledException() : EtcdErrors.NoLeader();
     }
 
@@ -81,7 +74,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
 
     private void CheckLeader(HttpContext context)
     {
-        if (WantsLeader(context) && host.Replica!.Status.Leader.IsNone)
+        if (WantsLeader(context) && host.Status.Leader.IsNone)
         {
             throw EtcdErrors.NoLeader();
         }
@@ -92,7 +85,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
     {
         lock (_gate)
         {
-            return _leaderLost = _leaderLost.IsCompleted ? WatchLeaderAsync(_stopping.Token) : _leaderLost;
+            return _leaderLost = _leaderLost.IsCompleted ? WatchLeaderAsync(host.Stopping) : _leaderLost;
         }
     }
 
@@ -102,7 +95,7 @@ internal sealed class CallGuard(NodeHost host, ServerSettings settings) : IDispo
         for (int without = 0; without < 2 * MaxTimeouts && !end.IsCancellationRequested;)
         {
             await Task.Delay(intervalMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            without = host.Replica!.Status.Leader.IsNone ? without + 1 : 0;
+            without = host.Status.Leader.IsNone ? without + 1 : 0;
         }
     }
 }

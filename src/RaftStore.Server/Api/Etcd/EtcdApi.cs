@@ -1,5 +1,4 @@
 using Grpc.AspNetCore.Server.Model;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd.Backups;
@@ -8,19 +7,22 @@ using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Leases;
 using RaftStore.Services.Members;
+using RaftStore.Services.Status;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The API of etcd 3, for its clients. It has no rules of its own: it translates requests for <see cref="StoreService"/>.</summary>
-internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
+/// <summary>The API of etcd 3, for its clients. It has no rules of its own: it translates requests for <see cref="KvService"/>.</summary>
+internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>
 {
     private readonly CallGuard _guard;
     private readonly EtcdMethod[] _methods;
 
     /// <summary>Serves the node that <paramref name="host"/> runs.</summary>
-    public EtcdApi(NodeHost host, StoreService store, MemberService membership, AuthService auth, BackupService backups, Passwords passwords, BodyReader bodies,
-        ServerSettings settings)
+    public EtcdApi(NodeService host, KvService store, MemberService membership, AuthService auth, BackupService backups, Passwords passwords,
+        WatchService watches, LeaseService leases, BodyReader bodies, ServerSettings settings)
     {
         _guard = new CallGuard(host, settings);
         if (!settings.ServesEtcd)
@@ -32,7 +34,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         EtcdMaintenanceService maintenance = new(host, store, membership, settings);
         _methods =
         [
-            .. Data(host, store, _guard, settings), .. Leases(host, store, settings), .. Members(host, store, membership, settings),
+            .. Data(host, store, watches, _guard, settings), .. Leases(host, store, leases, settings), .. Members(host, store, membership, settings),
             .. Maintenance(maintenance, new SnapshotCall(host, backups, maintenance.ClusterVersion)), .. Auth(new EtcdAuthService(host, auth, passwords)),
         ];
         JsonGateway gateway = new(store, bodies, _guard);
@@ -50,12 +52,6 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
     public void Begin(HttpContext context, in ApiRequest request)
         => _guard.Memory.Watch(context, isPublic: request.Route.Right == Right.None || request.Caller.Refusal is not null);
 
-    /// <summary>From now on streams end: the process is about to.</summary>
-    public void BeginStopping() => _guard.BeginStopping();
-
-    /// <inheritdoc/>
-    public void Dispose() => _guard.Dispose();
-
     /// <inheritdoc/>
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<EtcdApi> context)
     {
@@ -65,12 +61,12 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         }
     }
 
-    private static EtcdMethod[] Data(NodeHost host, StoreService store, CallGuard guard, ServerSettings settings)
+    private static EtcdMethod[] Data(NodeService host, KvService store, WatchService watching, CallGuard guard, ServerSettings settings)
     {
         EtcdKvService keys = new(host, store);
         EtcdTxnService transactions = new(host, store);
-        QueueCalls queues = new(host, store, keys, transactions, guard.Stopping);
-        EtcdWatchService watches = new(host, store, guard.Memory, TimeSpan.FromMilliseconds(settings.EtcdProgressMs));
+        QueueCalls queues = new(host, store, watching, keys, transactions, guard.Stopping);
+        EtcdWatchService watches = new(host, store, watching, guard.Memory, TimeSpan.FromMilliseconds(settings.EtcdProgressMs));
         return
         [
             new UnaryMethod<RangeRequest, RangeResponse>(EtcdMethods.Range, Right.Keys, keys.RangeAsync, "/kv/range"),
@@ -93,9 +89,9 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         ];
     }
 
-    private static EtcdMethod[] Leases(NodeHost host, StoreService store, ServerSettings settings)
+    private static EtcdMethod[] Leases(NodeService host, KvService store, LeaseService renewals, ServerSettings settings)
     {
-        EtcdLeaseService leases = new(host, store, settings);
+        EtcdLeaseService leases = new(host, store, renewals, settings);
         return
         [
             new UnaryMethod<LeaseGrantRequest, LeaseGrantResponse>(EtcdMethods.LeaseGrant, Right.Known, leases.GrantAsync, "/lease/grant"),
@@ -109,7 +105,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>, IDisposable
         ];
     }
 
-    private static EtcdMethod[] Members(NodeHost host, StoreService store, MemberService membership, ServerSettings settings)
+    private static EtcdMethod[] Members(NodeService host, KvService store, MemberService membership, ServerSettings settings)
     {
         EtcdClusterService members = new(host, store, membership, usesTls: settings.PeerTls is not null);
         return

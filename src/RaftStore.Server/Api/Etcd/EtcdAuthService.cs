@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
@@ -7,11 +6,12 @@ using RaftStore.Kv.Tables;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
-internal sealed class EtcdAuthService(NodeHost host, AuthService auth, Passwords passwords)
+internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwords passwords)
 {
     private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
@@ -20,7 +20,7 @@ internal sealed class EtcdAuthService(NodeHost host, AuthService auth, Passwords
     {
         Header = host.Header(),
         Enabled = auth.IsEnabled,
-        AuthRevision = (ulong)(host.Replica!.View?.Table<AuthView>().Revision ?? 0),
+        AuthRevision = (ulong)(host.View?.Table<AuthView>().Revision ?? 0),
     });
 
     /// <summary>Turns the checks on. For that, etcd wants a user who is called root.</summary>

@@ -1,9 +1,9 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Members;
+using RaftStore.Services.Status;
 using EtcdMember = RaftStore.Etcd.Member;
 using Member = RaftStore.Raft.Member;
 
@@ -11,7 +11,7 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Cluster</c>. As in etcd, these answers have no revision.</summary>
 /// <param name="usesTls">Whether the nodes use TLS between them.</param>
-internal sealed class EtcdClusterService(NodeHost host, StoreService store, MemberService members, bool usesTls)
+internal sealed class EtcdClusterService(NodeService host, KvService store, MemberService members, bool usesTls)
 {
     /// <summary>Lists the members.</summary>
     public async Task<MembersResponse> ListAsync(EtcdCall call, MemberListRequest request)

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
@@ -11,11 +10,12 @@ using RaftStore.Server.Api.Http;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Reads and writes of keys: etcd's service <c>KV</c>.</summary>
-internal sealed class EtcdKvService(NodeHost host, StoreService store)
+internal sealed class EtcdKvService(NodeService host, KvService store)
 {
     /// <summary>Reads a range.</summary>
     public async Task<RangeResponse> RangeAsync(EtcdCall call, RangeRequest request)
@@ -138,7 +138,7 @@ internal sealed class EtcdKvService(NodeHost host, StoreService store)
     }
 
     /// <summary>The response to a query, without its header.</summary>
-    public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, StoreService store)
+    public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, KvService store)
     {
         (List<KeyValue> items, bool more) = await DeferredItems.ReadAsync(call, cursor, store.Responses);
         return new RangeResponse { Kvs = items, More = more, Count = cursor.Count() };

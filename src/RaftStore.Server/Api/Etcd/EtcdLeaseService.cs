@@ -1,6 +1,5 @@
 using System.Threading.Channels;
 using Grpc.Core;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
@@ -10,11 +9,13 @@ using RaftStore.Kv.Tables;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Leases;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Lease</c>. Times are in seconds.</summary>
-internal sealed class EtcdLeaseService(NodeHost host, StoreService store, ServerSettings settings)
+internal sealed class EtcdLeaseService(NodeService host, KvService store, LeaseService leases, ServerSettings settings)
 {
     private const long MaxTtl = KvLease.MaxTtlMs / 1000;
 
@@ -132,7 +133,7 @@ internal sealed class EtcdLeaseService(NodeHost host, StoreService store, Server
     {
         // The header is from before the renewal: so clients can tell that the lease was there at that revision.
         ResponseHeader header = host.Header();
-        ChangeOutcome outcome = await store.RenewLeaseAsync(call.Service, id);
+        ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
 
         // An error would end the stream, and with it the renewals of the client's other leases.
         return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden

@@ -17,11 +17,12 @@ using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Members;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Maintenance</c>. Its answers are about the node that was asked.</summary>
-internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, MemberService members, ServerSettings settings)
+internal sealed class EtcdMaintenanceService(NodeService host, KvService store, MemberService members, ServerSettings settings)
 {
     /// <summary>The version that clients are told, without its patch number, as etcd names a cluster's version.</summary>
     public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
@@ -48,7 +49,7 @@ internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, 
     /// <summary>Tells the node's state.</summary>
     public Task<StatusResponse> StatusAsync(EtcdCall call, EmptyRequest request)
     {
-        NodeStatus status = host.Replica!.Status;
+        NodeStatus status = host.Status;
         long size = PublicSize();
         return Task.FromResult(new StatusResponse
         {
@@ -64,10 +65,10 @@ internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, 
             Errors =
             [
                 .. status.Leader.IsNone ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
-                .. Alarms.Of(host.Replica).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
+                .. Alarms.Of(host).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
             ],
             StorageVersion = ClusterVersion,
-            DbSizeQuota = host.Replica.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes).LimitBytes : 0,
+            DbSizeQuota = host.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes).LimitBytes : 0,
             DowngradeInfo = new DowngradeInfo(),
         });
     }
@@ -79,7 +80,7 @@ internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, 
         bool isSet = request.Action == AlarmAction.Activate;
         if (request.Action == AlarmAction.Get)
         {
-            return ToResponse(Alarms.Of(host.Replica!).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
+            return ToResponse(Alarms.Of(host).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
         }
 
         if (request.Alarm != AlarmType.Nospace || isSet == await IsReadOnlyAsync(call))
@@ -135,7 +136,7 @@ internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, 
     /// <summary>Hands leadership to another member. Only the leader takes this request.</summary>
     public async Task<HeaderResponse> MoveLeaderAsync(EtcdCall call, MoveLeaderRequest request)
     {
-        NodeStatus status = host.Replica!.Status;
+        NodeStatus status = host.Status;
         if (status.Leader != host.Id)
         {
             throw EtcdErrors.NotLeader();
@@ -154,7 +155,7 @@ internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, 
     /// <summary>Answers <c>grpc.health.v1.Health</c>.</summary>
     public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) => Task.FromResult(new HealthCheckResponse
     {
-        Status = host.Replica?.Status.Leader.IsNone == false ? ServingStatus.Serving : ServingStatus.NotServing,
+        Status = host.StatusOrNull?.Leader.IsNone == false ? ServingStatus.Serving : ServingStatus.NotServing,
     });
 
     private async Task<bool> IsReadOnlyAsync(EtcdCall call)
@@ -164,6 +165,6 @@ internal sealed class EtcdMaintenanceService(NodeHost host, StoreService store, 
     }
 
     /// <summary>Anybody may ask for the size. So if rights are checked, it is rounded up to whole mebibytes, and tells nothing about single values.</summary>
-    private long PublicSize() => host.Replica!.View is not { } view ? 0
+    private long PublicSize() => host.View is not { } view ? 0
         : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
 }

@@ -1,6 +1,6 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -8,16 +8,16 @@ namespace RaftStore.Server.Api.Etcd;
 internal static class EtcdMessages
 {
     /// <summary>The header of an answer that refers to a revision.</summary>
-    public static ResponseHeader HeaderAt(this NodeHost host, long revision) => new()
+    public static ResponseHeader HeaderAt(this NodeService host, long revision) => new()
     {
         ClusterId = host.Cluster.Value,
         MemberId = host.Id.Value,
         Revision = revision,
-        RaftTerm = (ulong)host.Replica!.Status.Term,
+        RaftTerm = (ulong)host.Status.Term,
     };
 
     /// <summary>The header of an answer that refers to this node's latest revision.</summary>
-    public static ResponseHeader Header(this NodeHost host) => host.HeaderAt(host.Replica!.View?.Revision ?? 0);
+    public static ResponseHeader Header(this NodeService host) => host.HeaderAt(host.View?.Revision ?? 0);
 
     /// <summary>The message for an item.</summary>
     public static KeyValue ToMessage(this in KvItem item) => new()

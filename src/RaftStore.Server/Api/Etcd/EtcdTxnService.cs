@@ -1,15 +1,15 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Reads;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
-internal sealed class EtcdTxnService(NodeHost host, StoreService store)
+internal sealed class EtcdTxnService(NodeService host, KvService store)
 {
     /// <summary>How much longer a comparison or an operation may be in a command than in the request, in bytes.</summary>
     private const int PartOverheadBytes = 64;
@@ -25,7 +25,7 @@ internal sealed class EtcdTxnService(NodeHost host, StoreService store)
     }
 
     /// <summary>The response to a delete, without its header.</summary>
-    public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(EtcdCall call, KvResult result, KvReader? reader, StoreService store) => new()
+    public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(EtcdCall call, KvResult result, KvReader? reader, KvService store) => new()
     {
         Deleted = result.Deleted,
         PrevKvs = result.Deferred is { } query ? (await DeferredItems.ReadAsync(call, reader!.Read(query), store.Responses)).Items : ItemsOf(result),

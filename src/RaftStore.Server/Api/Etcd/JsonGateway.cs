@@ -13,7 +13,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>The same methods as JSON over HTTP/1.1, as etcd's gateway has them. Bodies may have any media type.</summary>
-internal sealed class JsonGateway(StoreService store, BodyReader bodies, CallGuard guard)
+internal sealed class JsonGateway(KvService store, BodyReader bodies, CallGuard guard)
 {
     /// <summary>The longest request. In base64, it is a third longer than what it holds.</summary>
     public BodyLimit BodyLimit { get; } = bytes => store.CheckTransactionAsync(bytes / 4 * 3);

@@ -1,7 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
 using Grpc.Core;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
@@ -11,13 +10,15 @@ using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's services <c>Lock</c> and <c>Election</c>. Everyone who waits has a key under the name of the lock, and the oldest key wins. etcd's clients
 /// make the same keys themselves, so both queue together.</summary>
-internal sealed class QueueCalls(NodeHost host, StoreService store, EtcdKvService keys, EtcdTxnService transactions, CancellationToken stopping)
+internal sealed class QueueCalls(
+    NodeService host, KvService store, WatchService watches, EtcdKvService keys, EtcdTxnService transactions, CancellationToken stopping)
 {
     /// <summary>The time to live of a lease that is made for a caller without one.</summary>
     private const long LeaseTtlMs = 60_000;
@@ -282,13 +283,13 @@ internal sealed class QueueCalls(NodeHost host, StoreService store, EtcdKvServic
     /// <summary>The changes after a revision, with version 0 for a delete. They end where history no longer tells.</summary>
     private async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
-        (WatchStream? stream, Problem? problem) = await store.WatchAsync(call.Service, query, afterRevision);
+        (WatchStream? stream, Problem? problem) = await watches.WatchAsync(call.Service, query, afterRevision);
         using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
         for (List<WatchMessage> messages = []; changes is { ResumeAt: 0 }; messages.Clear())
         {
             if (changes.IsStalled)
             {
-                throw host.Replica!.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
+                throw host.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
             }
 
             await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);

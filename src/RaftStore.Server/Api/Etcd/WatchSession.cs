@@ -1,12 +1,12 @@
 using System.Runtime.ExceptionServices;
 using Grpc.Core;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -14,7 +14,8 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>A client's stream of watches. Each watch reads its changes in a task of its own, and they take turns to send.</summary>
 /// <param name="progressInterval">How long a watch that asked for news of its progress may be silent.</param>
 internal sealed class WatchSession(
-    NodeHost host, StoreService store, EtcdCall call, CallMemory memory, TimeSpan progressInterval, IServerStreamWriter<WatchResponse> answers)
+    NodeService host, KvService store, WatchService watches, EtcdCall call, CallMemory memory, TimeSpan progressInterval,
+    IServerStreamWriter<WatchResponse> answers)
     : IAsyncDisposable
 {
     /// <summary>The id in answers that concern no watch, or all of them.</summary>
@@ -162,15 +163,15 @@ internal sealed class WatchSession(
         long after = startRevision - 1;
         if (startRevision == 0)
         {
-            if (!host.Replica!.Status.Leader.IsNone)
+            if (!host.Status.Leader.IsNone)
             {
-                await host.Replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs);
+                await host.ConfirmReadAsync(ConfirmTimeoutMs);
             }
 
             after = host.Header().Revision;
         }
 
-        return await store.WatchAsync(call.Service, query, after);
+        return await watches.WatchAsync(call.Service, query, after);
     }
 
     /// <summary>An error as Go prints it. jetcd logs in again when it reads that of an invalid token.</summary>
@@ -197,7 +198,7 @@ internal sealed class WatchSession(
             {
                 KeepId(id);
                 await answers.WriteAsync(
-                    new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = host.Replica!.View!.WatchableRevision }, _end.Token);
+                    new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = host.View!.WatchableRevision }, _end.Token);
                 return;
             }
 

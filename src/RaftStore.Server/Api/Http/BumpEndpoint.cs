@@ -5,7 +5,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>POST /v1/revision/bump</c>: continues above another store's revisions, before that store's clients move here.</summary>
-internal sealed class BumpEndpoint(StoreService store, BodyReader bodies, CommonHeaders common)
+internal sealed class BumpEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
     private static readonly Problem Malformed = new(ProblemType.InvalidRequest, "The body must be {\"above\":N}, where N is a whole number.");
 

@@ -16,7 +16,7 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
-internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, CommonHeaders common, Func<MemoryUsage> measureMemory)
+internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings, CommonHeaders common, Func<MemoryUsage> measureMemory)
 {
     private readonly long _startedMs = Environment.TickCount64;
 
@@ -28,7 +28,7 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
             return KvParameterNames.Unknown(query.Name);
         }
 
-        ClusterView view = await host.Replica!.DescribeClusterAsync(host.Clock.NowMs + settings.RequestTimeoutMs);
+        ClusterView view = await host.DescribeClusterAsync();
         common.Apply(context.Response);
         WholeBody.WriteJson(context.Response, json => WriteCluster(json, view));
         return null;
@@ -54,15 +54,14 @@ internal sealed class ClusterEndpoints(NodeHost host, ServerSettings settings, C
             }
         }
 
-        if (host.Replica is not { } replica)
+        if (host.StatusOrNull is not { } status)
         {
             common.Apply(context.Response);
             WholeBody.WriteJson(context.Response, WriteForming);
             return null;
         }
 
-        NodeStatus status = replica.Status;
-        KvView? view = replica.View;
+        KvView? view = host.View;
         StateHash? hash = view is null ? null : FindHash(view, at);
         if (at >= 0 && hash is null)
         {

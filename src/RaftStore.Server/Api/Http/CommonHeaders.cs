@@ -1,11 +1,11 @@
 using System.Globalization;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Raft;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Sets the headers that every answer has.</summary>
-internal sealed class CommonHeaders(NodeHost host, string nodeName)
+internal sealed class CommonHeaders(NodeService host, string nodeName)
 {
     /// <summary>In an answer, this node's cluster; in a request, the cluster that the client wants.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
@@ -25,7 +25,7 @@ internal sealed class CommonHeaders(NodeHost host, string nodeName)
     public string? ClusterText => _clusterText ??= host.Cluster == ClusterId.None ? null : host.Cluster.ToString();
 
     /// <summary>Sets them with this node's latest revision.</summary>
-    public void Apply(HttpResponse response) => Apply(response, host.Replica?.View?.Revision ?? 0);
+    public void Apply(HttpResponse response) => Apply(response, host.View?.Revision ?? 0);
 
     /// <summary>Sets them with the revision that the answer refers to.</summary>
     public void Apply(HttpResponse response, long revision)
@@ -52,7 +52,7 @@ internal sealed class CommonHeaders(NodeHost host, string nodeName)
     private LeaderTexts Current()
     {
         LeaderTexts texts = _texts;
-        if (host.Replica?.Status is { } status && !texts.Fit(status))
+        if (host.StatusOrNull is { } status && !texts.Fit(status))
         {
             texts = new LeaderTexts(status);
             _texts = texts;

@@ -6,7 +6,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>POST /v1/compact</c>: drops the history before a revision.</summary>
-internal sealed class CompactEndpoint(StoreService store, BodyReader bodies, CommonHeaders common)
+internal sealed class CompactEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
     /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)

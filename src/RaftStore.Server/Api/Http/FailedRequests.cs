@@ -1,13 +1,13 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Answers requests that cannot be served.</summary>
-internal sealed class FailedRequests(NodeHost host, CommonHeaders common, ILogger log)
+internal sealed class FailedRequests(NodeService host, CommonHeaders common, ILogger log)
 {
     private readonly LogThrottle _failures = new(intervalMs: 1000);
 
@@ -72,7 +72,7 @@ internal sealed class FailedRequests(NodeHost host, CommonHeaders common, ILogge
     {
         if (_failures.TryPass(Environment.TickCount64, out _))
         {
-            ClientLog.RequestFailed(log, context.Request.Method, host.Replica?.Status.Term ?? 0, host.Replica?.Status.AppliedIndex ?? 0, exception);
+            ClientLog.RequestFailed(log, context.Request.Method, host.StatusOrNull?.Term ?? 0, host.StatusOrNull?.AppliedIndex ?? 0, exception);
         }
 
         if (context.Response.HasStarted)

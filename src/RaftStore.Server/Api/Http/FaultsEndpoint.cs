@@ -1,12 +1,12 @@
 using RaftStore.Cluster.Faults;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/faults</c>: shows, changes and clears the faults injected on this node.</summary>
-internal sealed class FaultsEndpoint(NodeHost host, BodyReader bodies, CommonHeaders common)
+internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, CommonHeaders common)
 {
     /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)

@@ -19,9 +19,6 @@ internal static class FaultsJson
         json.WriteNumber("framesDelayed", framesDelayed);
     });
 
-    /// <summary>Describes a plan in one line, for the log.</summary>
-    public static string Describe(FaultPlan plan) => plan.IsNone ? "none" : Encoding.UTF8.GetString(Write(json => WritePlan(json, plan)));
-
     /// <summary>Parses a change.</summary>
     /// <returns>The error, or null.</returns>
     public static Problem? Parse(ReadOnlyMemory<byte> body, out FaultChange change)

@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http.Auth;
@@ -15,15 +14,18 @@ using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Leases;
 using RaftStore.Services.Locks;
 using RaftStore.Services.Members;
 using RaftStore.Services.Memory;
+using RaftStore.Services.Status;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>The table of routes, and what their handlers share. Requests run in parallel, so any thread may use the types in this folder, unless they say
 /// otherwise.</summary>
-internal sealed class HttpApi : IDisposable
+internal sealed class HttpApi
 {
     private const string Reading = "GET, HEAD";
 
@@ -33,7 +35,6 @@ internal sealed class HttpApi : IDisposable
     private readonly EtcdApi _etcd;
     private readonly SnapshotEndpoint _snapshots;
     private readonly WatchEndpoint _watches;
-    private readonly LockService _locks;
     private readonly HttpMetrics _metrics;
     private readonly MetricsEndpoint _metricsEndpoint;
     private readonly AccessControl _access;
@@ -44,25 +45,25 @@ internal sealed class HttpApi : IDisposable
     /// <summary>Serves the node that <paramref name="host"/> runs.</summary>
     /// <param name="etcd">The other API, with routes of its own.</param>
     /// <param name="bodies">Reads the bodies of all requests.</param>
-    public HttpApi(NodeHost host, StoreService store, MemberService membership, AuthService auth, BackupService backups, AccessControl access, EtcdApi etcd,
+    public HttpApi(NodeService host, KvService store, MemberService membership, AuthService auth, BackupService backups, AccessControl access, EtcdApi etcd,
+        WatchService watches, LeaseService renewals, LockService locking, MemoryService usage,
         BodyReader bodies, ClientConnections connections, ServerSettings settings, ILoggerFactory loggers)
     {
         _access = access;
         _common = new CommonHeaders(host, settings.Name);
         _failures = new FailedRequests(host, _common, loggers.CreateLogger("RaftStore.Http"));
-        _gate = new RequestGate(host, settings, _common);
+        _gate = new RequestGate(host, settings, _common, host.Stopping);
         _redirect = new LeaderRedirect(host, _common);
         _etcd = etcd;
         KvEndpoints keys = new(store, bodies, _common);
         _snapshots = new SnapshotEndpoint(host, backups, _common);
-        _watches = new WatchEndpoint(store, bodies, _common);
+        _watches = new WatchEndpoint(host, watches, bodies, _common);
         SettingsEndpoint changes = new(store, bodies, _common);
         MembersEndpoint members = new(host, membership, bodies, _common);
-        Func<MemoryUsage> memory = () => store.MeasureMemory(bodies.ArrivingBytes);
+        Func<MemoryUsage> memory = () => usage.Measure(bodies.ArrivingBytes);
         ClusterEndpoints cluster = new(host, settings, _common, memory);
-        LeaseEndpoints leases = new(store, bodies, _common);
-        _locks = new LockService(host, store);
-        LockEndpoints locks = new(_locks, bodies, _common);
+        LeaseEndpoints leases = new(store, renewals, bodies, _common);
+        LockEndpoints locks = new(locking, bodies, _common);
         FaultsEndpoint faults = new(host, bodies, _common);
         ApiRoute[] rows =
         [
@@ -127,24 +128,6 @@ internal sealed class HttpApi : IDisposable
         _metrics,
         _failures)
     { MetricsRoutes = _metricsRoutes }.InvokeAsync;
-
-    /// <summary>From now on requests for data get 503, because the process is about to end.</summary>
-    public void BeginStopping()
-    {
-        _gate.BeginStopping();
-        _snapshots.BeginStopping();
-        _watches.BeginStopping();
-        _locks.BeginStopping();
-        _etcd.BeginStopping();
-    }
-
-    /// <inheritdoc/>
-    public void Dispose()
-    {
-        _snapshots.Dispose();
-        _watches.Dispose();
-        _locks.Dispose();
-    }
 
     private static ValueTask<Problem?> RefuseUnknown(HttpContext context, ApiRequest request) =>
         ValueTask.FromResult<Problem?>(new Problem(ProblemType.NotFound, "There is nothing at this path. The API begins with /v1/; GET / is an overview."));

@@ -17,7 +17,7 @@ internal sealed class KvEndpoints
     private readonly DefaultObjectPool<KvRequest> _pool;
 
     /// <summary>Serves what <paramref name="store"/> has.</summary>
-    public KvEndpoints(StoreService store, BodyReader bodies, CommonHeaders common)
+    public KvEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
     {
         _reads = new KvReads(store, common);
         _lists = new KvLists(store, common);

@@ -10,7 +10,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Lists a range, page by page with a cursor, or in one stream. All pages of a list show the same revision.</summary>
-internal sealed class KvLists(StoreService store, CommonHeaders common)
+internal sealed class KvLists(KvService store, CommonHeaders common)
 {
     /// <summary>The most bytes of keys and values on one page.</summary>
     private const long MaxPageBytes = 4L << 20;

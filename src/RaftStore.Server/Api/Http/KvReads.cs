@@ -12,7 +12,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Reads one key.</summary>
-internal sealed class KvReads(StoreService store, CommonHeaders common)
+internal sealed class KvReads(KvService store, CommonHeaders common)
 {
     /// <summary>How much of a value is written before it is flushed.</summary>
     private const int SliceBytes = 64 << 10;

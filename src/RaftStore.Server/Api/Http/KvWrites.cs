@@ -10,7 +10,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Writes and deletes keys. A value is copied once, from the socket's buffer into the command for the node.</summary>
-internal sealed class KvWrites(StoreService store, BodyReader bodies, CommonHeaders common)
+internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders common)
 {
     /// <summary>Answers <c>PUT</c> for a key.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]

@@ -1,12 +1,12 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Raft;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Redirects clients that ask for it with <c>redirect=true</c> to the leader. This works on every route that any node can answer for the whole
 /// cluster.</summary>
-internal sealed class LeaderRedirect(NodeHost host, CommonHeaders common)
+internal sealed class LeaderRedirect(NodeService host, CommonHeaders common)
 {
     /// <summary>The parameter's name. No route has another parameter with this name.</summary>
     public const string Parameter = "redirect";
@@ -57,7 +57,7 @@ internal sealed class LeaderRedirect(NodeHost host, CommonHeaders common)
     /// request itself.</summary>
     private string? LeaderElsewhere()
     {
-        NodeId leader = host.Replica!.Status.Leader;
+        NodeId leader = host.Status.Leader;
         return !leader.IsNone && leader != host.Id && host.Members?.Find(leader)?.ClientAddress is { Length: > 0 } address ? address : null;
     }
 

@@ -1,15 +1,15 @@
 using System.Text.Json;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Members;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster/members</c> and <c>/v1/cluster/transfer</c>: changes and repairs members, and transfers leadership.</summary>
-internal sealed class MembersEndpoint(NodeHost host, MemberService members, BodyReader bodies, CommonHeaders common)
+internal sealed class MembersEndpoint(NodeService host, MemberService members, BodyReader bodies, CommonHeaders common)
 {
     private const string MemberPrefix = "/v1/cluster/members/";
 

@@ -1,25 +1,21 @@
 using Microsoft.Extensions.Primitives;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Checks every request, of every API, before its handler sees it: right host and cluster, well-formed, and a node that can answer now.</summary>
-internal sealed class RequestGate(NodeHost host, ServerSettings settings, CommonHeaders common)
+internal sealed class RequestGate(NodeService host, ServerSettings settings, CommonHeaders common, CancellationToken stopping)
 {
     private const int PollIntervalMs = 10;
 
     private readonly HostFilter _hosts = new(settings);
-    private volatile bool _isStopping;
 
     /// <summary>True once the process is shutting down.</summary>
-    public bool IsStopping => _isStopping;
-
-    /// <summary>From now on our own API serves only routes that need no data.</summary>
-    public void BeginStopping() => _isStopping = true;
+    public bool IsStopping => stopping.IsCancellationRequested;
 
     /// <summary>Checks a request.</summary>
     /// <returns>Null if it may be served, or the error to answer with.</returns>
@@ -46,7 +42,7 @@ internal sealed class RequestGate(NodeHost host, ServerSettings settings, Common
     public async ValueTask<Problem?> WaitForStateAsync(HttpContext context, ApiRoute route)
     {
         long endMs = host.Clock.NowMs + settings.RequestTimeoutMs;
-        while (CheckNode(route) is { } problem && MayWait(route, problem) && !_isStopping && host.Clock.NowMs < endMs)
+        while (CheckNode(route) is { } problem && MayWait(route, problem) && !IsStopping && host.Clock.NowMs < endMs)
         {
             await Task.Delay(PollIntervalMs, context.RequestAborted);
         }
@@ -86,15 +82,14 @@ internal sealed class RequestGate(NodeHost host, ServerSettings settings, Common
             return null;
         }
 
-        if (host.Replica is not { } replica)
+        if (host.StatusOrNull is not { } status)
         {
-            return _isStopping && route.Needs >= Needs.Running ? Outcomes.ShuttingDown() : new Problem(ProblemType.Forming, host.PhaseDetail);
+            return IsStopping && route.Needs >= Needs.Running ? Outcomes.ShuttingDown() : new Problem(ProblemType.Forming, host.PhaseDetail);
         }
 
-        NodeStatus status = replica.Status;
         return route.Needs == Needs.State && status.Divergence is not null ? Outcomes.Diverged()
             : route.Needs == Needs.State && status.Loading is not null ? Outcomes.Loading()
-            : route.Needs >= Needs.Running && _isStopping && !route.IsEtcd ? Outcomes.ShuttingDown()
+            : route.Needs >= Needs.Running && IsStopping && !route.IsEtcd ? Outcomes.ShuttingDown()
             : null;
     }
 

@@ -3,30 +3,22 @@ using System.Globalization;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Node;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/snapshot</c>: sends the store at one revision as a snapshot file. It is written from memory while it is sent; nothing is stored on
 /// this node's disk.</summary>
-internal sealed class SnapshotEndpoint(NodeHost host, BackupService backups, CommonHeaders common) : IDisposable
+internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, CommonHeaders common)
 {
     /// <summary>Slower readers are cut off, because the store keeps everything in the snapshot until it is sent. At this rate a gibibyte takes four and a
     /// half hours.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 64 << 10, gracePeriod: TimeSpan.FromSeconds(10));
-
-    private readonly CancellationTokenSource _stopping = new();
-
-    /// <summary>Cuts off the snapshots being sent: the process is about to end.</summary>
-    public void BeginStopping() => _stopping.Cancel();
-
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
 
     /// <summary>Answers <c>GET</c> and <c>HEAD</c>.</summary>
     public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
@@ -80,7 +72,7 @@ internal sealed class SnapshotEndpoint(NodeHost host, BackupService backups, Com
         using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => writer.Write(bytes));
 
         // The final chunk is missing, so a client can tell that the answer was cut off.
-        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping.Token, captured.Dropped);
+        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, host.Stopping, captured.Dropped);
         foreach (long _ in captured.Reader.WriteSnapshotInSteps(encoder))
         {
             if ((await writer.FlushAsync(cutOff.Token)).IsCompleted)

@@ -1,18 +1,18 @@
 using System.Buffers;
 using System.Security.Cryptography;
 using Grpc.Core;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Node;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Etcd.Backups;
 
 /// <summary>Answers <c>etcdctl snapshot save</c> with a file that both etcd's tools and ours can restore; <see cref="EmbeddedSnapshot"/> draws it.</summary>
 /// <param name="version">The version of etcd that can restore it.</param>
-internal sealed class SnapshotCall(NodeHost host, BackupService backups, string version)
+internal sealed class SnapshotCall(NodeService host, BackupService backups, string version)
 {
     /// <summary>The most bytes in one answer.</summary>
     private const int BlobBytes = 64 << 10;

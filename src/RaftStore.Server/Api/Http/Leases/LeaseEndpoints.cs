@@ -11,11 +11,12 @@ using RaftStore.Kv.Tables;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Leases;
 
 namespace RaftStore.Server.Api.Http.Leases;
 
 /// <summary><c>/v1/leases</c>: grants, shows, renews and revokes leases.</summary>
-internal sealed class LeaseEndpoints(StoreService store, BodyReader bodies, CommonHeaders common)
+internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyReader bodies, CommonHeaders common)
 {
     private const string Prefix = "/v1/leases/";
 
@@ -35,7 +36,7 @@ internal sealed class LeaseEndpoints(StoreService store, BodyReader bodies, Comm
             return malformed;
         }
 
-        ChangeOutcome outcome = await store.RenewLeaseAsync(request.Call, id);
+        ChangeOutcome outcome = await leases.RenewAsync(request.Call, id);
         return outcome.Problem ?? WriteTerms(context, outcome.Result);
     }
 

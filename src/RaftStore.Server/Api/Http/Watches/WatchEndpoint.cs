@@ -5,13 +5,13 @@ using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
+using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;
 
 /// <summary><c>GET /v1/watch</c>: reports changes as server-sent events until the client leaves.</summary>
-internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, CommonHeaders common) : IDisposable
+internal sealed class WatchEndpoint(NodeService host, WatchService watches, BodyReader bodies, CommonHeaders common)
 {
     /// <summary>How long a watch is silent at most, unless the client asks for another time, in milliseconds.</summary>
     private const int ProgressMs = 10_000;
@@ -20,18 +20,10 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
 
     private const int MaxProgressMs = 600_000;
 
-    private readonly CancellationTokenSource _stopping = new();
-
-    /// <summary>Ends all watches: the process is about to end.</summary>
-    public void BeginStopping() => _stopping.Cancel();
-
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
-
     /// <summary>Answers a request.</summary>
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
         (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress) ?? SlowClientLimiter.Check(context)) is { } refused
-            ? new(refused) : SendAsync(context, store.WatchAsync(request.Call, query!, after), progress);
+            ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
 
     /// <summary>Sends a watch until it ends. An idle watch waits here, so each parameter and variable adds to its memory.</summary>
     private async ValueTask<Problem?> SendAsync(HttpContext context, ValueTask<(WatchStream?, Problem?)> opening, TimeSpan progress)
@@ -52,10 +44,10 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
             context.Response.Headers.CacheControl = "no-store";
             WatchWriter writer = new(context.Response.BodyWriter, stream);
             List<WatchMessage> messages = [];
-            while (await writer.SendAsync(messages, _stopping.Token) && !context.RequestAborted.IsCancellationRequested)
+            while (await writer.SendAsync(messages, host.Stopping) && !context.RequestAborted.IsCancellationRequested)
             {
                 messages.Clear();
-                await stream.ReadAsync(messages, progress, _stopping.Token);
+                await stream.ReadAsync(messages, progress, host.Stopping);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
                     // Another progress event would keep the client on a node that gets no changes.
@@ -63,7 +55,7 @@ internal sealed class WatchEndpoint(StoreService store, BodyReader bodies, Commo
                 }
             }
         }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        catch (OperationCanceledException) when (host.Stopping.IsCancellationRequested)
         {
             // The client notices the end of the stream, and continues on another node.
         }

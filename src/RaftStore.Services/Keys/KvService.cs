@@ -10,19 +10,15 @@ using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
-using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
-using RaftStore.Services.Memory;
-using RaftStore.Services.Watches;
 
 namespace RaftStore.Services.Keys;
 
 /// <summary>Reads and writes for every API. An API parses a request, calls this from any thread, and writes the answer; permissions, limits, consistency and
 /// timeouts are decided here. Needs a node of a formed cluster.</summary>
-internal sealed class StoreService(NodeHost host, Permissions permissions, ClientLimits limits, NodeQuota quota, ServerSettings settings)
+internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuota quota, ServerSettings settings)
 {
     /// <summary>How long a transaction may always be, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
@@ -35,17 +31,13 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
     private const int UpgradePollMs = 10;
 
-    private readonly WatchHub _watches = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
-
-    private LeaseRenewals? _renewals;
-
     /// <summary>The node's memory for responses.</summary>
     public MemoryLimiter Responses => host.Budget.Responses;
 
     /// <summary>The longest value that this node accepts now: its own limit or the cluster's, whichever is lower.</summary>
     public int MaxValueBytes => Math.Min(settings.MaxValueBytes, View?.Limits.MaxValueBytes ?? int.MaxValue);
 
-    private Replica Replica => host.Replica!;
+    private Replica Replica => host.StartedReplica;
 
     /// <summary>The latest state on this node; null while it loads a snapshot.</summary>
     private KvView? View => Replica.View;
@@ -78,21 +70,6 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
         || (Permissions.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
 
-    /// <summary>Says where the node's memory is.</summary>
-    /// <param name="bodyBytes">Bodies of HTTP requests that are arriving.</param>
-    public MemoryUsage MeasureMemory(long bodyBytes)
-    {
-        MemoryBudget budget = host.Budget;
-        (long usedBytes, long reclaimableBytes) = Replica.StoreMemory;
-        long historyBytes = View is { UsedBytes: > 0 } view ? (long)(usedBytes * Math.Min(1, (double)view.HistoryBytes / view.UsedBytes)) : 0;
-        return new MemoryUsage(Environment.WorkingSet, budget.TotalBytes,
-        [
-            ("state", usedBytes - historyBytes), ("history", historyBytes), ("reclaimable", reclaimableBytes), ("log", Replica.Status.LogMemoryBytes),
-            ("requests", budget.Requests.UsedBytes + bodyBytes), ("responses", budget.Responses.UsedBytes),
-            ("watches", budget.Watches.UsedBytes + _watches.BacklogBytes),
-        ]);
-    }
-
     /// <summary>Deletes a range, and returns its items as they were. The caller must dispose of the outcome.</summary>
     public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCall call, KeyRange range)
     {
@@ -110,37 +87,6 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
             ? new PendingChange(default, refused)
             : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes > 0, resumeOn), audit: call.Audit);
     }
-
-    /// <summary>Counts a lease's time to live from now on.</summary>
-    public async ValueTask<ChangeOutcome> RenewLeaseAsync(ServiceCall call, long id)
-    {
-        if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
-        {
-            // This node may not know the lease yet, or a new right.
-            Problem? refused = Outcomes.BeforeWrite(await Replica.ConfirmReadAsync(DeadlineOf(call)))
-                ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
-
-            // An idempotency key may still have its first result, though the lease is gone.
-            if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
-            {
-                return new ChangeOutcome(default, refused);
-            }
-        }
-
-        if (call.Guard is null)
-        {
-            // Rights are checked above and not by the state machine, so that one entry can renew the leases of many callers.
-            _renewals ??= new LeaseRenewals(async ids => await WriteAsync(new ServiceCall(Caller.Cluster, Right.Known), new RenewLeasesCommand(ids)));
-            return await _renewals.RenewAsync(id);
-        }
-
-        ChangeOutcome alone = await WriteAsync(call, new RenewLeasesCommand([id]));
-        return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], Outcomes.OfResult(alone.Result.Parts[0])) : alone;
-    }
-
-    /// <summary>Whether somebody may hold a lock, by the newest rules that this node knows.</summary>
-    public bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
-        || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.PermissionsOf(caller.Account));
 
     /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log. The caller
     /// must dispose of the outcome.</summary>
@@ -193,40 +139,6 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         return refused.Type != ProblemType.ValueTooLarge ? refused : new Problem(ProblemType.ValueTooLarge,
             $"The transaction is longer than {Math.Max(TransactionBytes, MaxValueBytes + TransactionRoomBytes)} bytes. Split it.");
-    }
-
-    /// <summary>Begins a watch.</summary>
-    /// <param name="after">It reports the changes after this revision; null to begin after everything that was read or written so far.</param>
-    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCall call, WatchQuery query, long? after)
-    {
-        ReadOutcome read = await ReadAsync(call, new ReadConstraints(IsStale: after is not null));
-        if (read.View is not { } view || read.Problem is not null)
-        {
-            return (null, read.Problem);
-        }
-
-        AuthView rules = view.Table<AuthView>();
-        AccountPermissions rights = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.RightsBy(rules);
-        if (!view.MayRead(query.Keys) || !rights.IsAuthenticated)
-        {
-            call.Audit?.Write(ProblemType.Forbidden.Name);
-            throw new AccessDeniedException(rights.IsAuthenticated);
-        }
-
-        call.Audit?.Write("ok");
-        long first = view.WatchableRevision;
-        if (after < first - 1)
-        {
-            return (null, new Problem(ProblemType.Compacted,
-                $"The changes before revision {first} have been compacted. Read the present values, then watch from revision {first} or later.")
-            {
-                StoreRevision = view.Revision,
-            });
-        }
-
-        return limits.TakeWatch(ClientId.Of(call.Caller)) is { } place
-            ? (new WatchStream(host, _watches, query, after ?? view.Revision, view, call.Caller, place), null)
-            : (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
     }
 
     /// <summary>Changes the cluster's settings and reads them back.</summary>
@@ -289,14 +201,6 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
 
         await WaitForRulesAsync(RulesVersion.V1);
         return valueBytes <= MaxValueBytes ? null : ValueTooLong();
-    }
-
-    private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
-    {
-        AccountPermissions rights = caller.RightsBy(view.Table<AuthView>());
-        return !rights.IsAuthenticated ? Permissions.LoginEnded()
-            : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
-            : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
     }
 
     /// <summary>Adds a reader for the deferred parts of a result.</summary>
@@ -382,7 +286,8 @@ internal sealed class StoreService(NodeHost host, Permissions permissions, Clien
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
         permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.PermissionsOf(caller.Account));
 
-    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
+    /// <summary>When a call times out, on the node's clock in milliseconds.</summary>
+    public long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
 
     private ValueTask<RefusalReason> BecomeRecentAsync(in ServiceCall call, in ReadConstraints terms, ResumeOn resumeOn)
     {

@@ -11,11 +11,11 @@ namespace RaftStore.Server.Tests.Service;
 
 /// <summary>What the service promises to every API, without HTTP in between.</summary>
 [Collection(OneNodeCollection.Name)]
-public sealed class StoreServiceTests(OneNode node)
+public sealed class KvServiceTests(OneNode node)
 {
     private static readonly ServiceCall Call = new(default, Right.Keys);
 
-    private readonly StoreService _store = node.Server.Service<StoreService>();
+    private readonly KvService _store = node.Server.Service<KvService>();
 
     private long NowMs => node.Server.Service<NodeHost>().Clock.NowMs;
 

@@ -1,0 +1,54 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+
+namespace RaftStore.Services.Leases;
+
+/// <summary>Renews leases for every API. Grants and revocations are ordinary writes of the <see cref="KvService"/>. Thread-safe.</summary>
+internal sealed class LeaseService(NodeHost host, KvService store, Permissions permissions)
+{
+    private readonly LeaseRenewals _renewals =
+        new(async ids => await store.WriteAsync(new ServiceCall(Caller.Cluster, Right.Known), new RenewLeasesCommand(ids)));
+
+    private KvView? View => host.StartedReplica.View;
+
+    /// <summary>Counts a lease's time to live from now on.</summary>
+    public async ValueTask<ChangeOutcome> RenewAsync(ServiceCall call, long id)
+    {
+        if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
+        {
+            // This node may not know the lease yet, or a new right.
+            Problem? refused = Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
+                ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
+
+            // An idempotency key may still have its first result, though the lease is gone.
+            if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
+            {
+                return new ChangeOutcome(default, refused);
+            }
+        }
+
+        if (call.Guard is null)
+        {
+            // Rights are checked above and not by the state machine, so that one entry can renew the leases of many callers.
+            return await _renewals.RenewAsync(id);
+        }
+
+        ChangeOutcome alone = await store.WriteAsync(call, new RenewLeasesCommand([id]));
+        return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], Outcomes.OfResult(alone.Result.Parts[0])) : alone;
+    }
+
+    private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
+    {
+        AccountPermissions rights = caller.RightsBy(view.Table<AuthView>());
+        return !rights.IsAuthenticated ? Permissions.LoginEnded()
+            : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
+            : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
+    }
+}

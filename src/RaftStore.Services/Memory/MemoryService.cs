@@ -1,0 +1,32 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Limits;
+using RaftStore.Node.Runtime;
+using RaftStore.Services.Watches;
+
+namespace RaftStore.Services.Memory;
+
+/// <summary>Where a node's memory is, in bytes. The parts are estimates; what they leave of <paramref name="ResidentBytes"/> is the program itself, its
+/// buffers, and garbage.</summary>
+/// <param name="ResidentBytes">The whole process.</param>
+/// <param name="LimitBytes">Its budget.</param>
+/// <param name="Parts">By name: <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>, <c>requests</c>, <c>responses</c>, <c>watches</c>.</param>
+internal sealed record MemoryUsage(long ResidentBytes, long LimitBytes, (string Name, long Bytes)[] Parts);
+
+/// <summary>Measures the node's memory for the status and the metrics.</summary>
+internal sealed class MemoryService(NodeHost host, WatchService watches)
+{
+    /// <summary>Says where the node's memory is.</summary>
+    /// <param name="bodyBytes">Bodies of HTTP requests that are arriving.</param>
+    public MemoryUsage Measure(long bodyBytes)
+    {
+        (MemoryBudget budget, Replica replica) = (host.Budget, host.StartedReplica);
+        (long usedBytes, long reclaimableBytes) = replica.StoreMemory;
+        long historyBytes = replica.View is { UsedBytes: > 0 } view ? (long)(usedBytes * Math.Min(1, (double)view.HistoryBytes / view.UsedBytes)) : 0;
+        return new MemoryUsage(Environment.WorkingSet, budget.TotalBytes,
+        [
+            ("state", usedBytes - historyBytes), ("history", historyBytes), ("reclaimable", reclaimableBytes), ("log", replica.Status.LogMemoryBytes),
+            ("requests", budget.Requests.UsedBytes + bodyBytes), ("responses", budget.Responses.UsedBytes),
+            ("watches", budget.Watches.UsedBytes + watches.BacklogBytes),
+        ]);
+    }
+}

@@ -1,0 +1,109 @@
+using RaftStore.Cluster.Faults;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Cluster.Transport;
+using RaftStore.Kv.Reads;
+using RaftStore.Node;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Threads;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Services.Status;
+
+/// <summary>What the APIs may know about this node: its identity, its status and its lifecycle. Thread-safe.</summary>
+internal sealed class NodeService(NodeHost host, ServerSettings settings)
+{
+    /// <summary>How long a node that has a leader may take to catch up, in milliseconds. After that, an error serves its clients better.</summary>
+    private const int CatchUpTimeoutMs = 30_000;
+
+    private const int PollIntervalMs = 10;
+
+    private readonly TaskCompletionSource _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <inheritdoc cref="NodeHost.Id"/>
+    public NodeId Id => host.Id;
+
+    /// <inheritdoc cref="NodeHost.Cluster"/>
+    public ClusterId Cluster => host.Cluster;
+
+    /// <inheritdoc cref="NodeHost.Members"/>
+    public Configuration? Members => host.Members;
+
+    /// <inheritdoc cref="NodeHost.Clock"/>
+    public NodeClock Clock => host.Clock;
+
+    /// <inheritdoc cref="NodeHost.Phase"/>
+    public NodePhase Phase => host.Phase;
+
+    /// <inheritdoc cref="NodeHost.PhaseDetail"/>
+    public string PhaseDetail => host.PhaseDetail;
+
+    /// <inheritdoc cref="NodeHost.WaitsFor"/>
+    public string? WaitsFor => host.WaitsFor;
+
+    /// <inheritdoc cref="NodeHost.Stopping"/>
+    public CancellationToken Stopping => host.Stopping;
+
+    /// <inheritdoc cref="NodeHost.Certificates"/>
+    public IEnumerable<TlsFiles> Certificates => host.Certificates;
+
+    /// <inheritdoc cref="NodeHost.ClientCertificates"/>
+    public TlsFiles? ClientCertificates => host.ClientCertificates;
+
+    /// <inheritdoc cref="NodeHost.Clients"/>
+    public RecentClients Clients => host.Clients;
+
+    /// <inheritdoc cref="NodeHost.PeerCounters"/>
+    public PeerCounters PeerCounters => host.PeerCounters;
+
+    /// <inheritdoc cref="NodeHost.Faults"/>
+    public FaultInjector? Faults => host.Faults;
+
+    /// <inheritdoc cref="NodeHost.Budget"/>
+    public MemoryBudget Budget => host.Budget;
+
+    /// <summary>True once the node is a member of a cluster and has loaded its data.</summary>
+    public bool IsStarted => host.Replica is not null;
+
+    /// <summary>True once the node has caught up, or has found that there is no leader. It can serve stale reads then.</summary>
+    public bool IsServing => _serving.Task.IsCompleted;
+
+    /// <summary>The node's latest status. Needs <see cref="IsStarted"/>.</summary>
+    public NodeStatus Status => host.StartedReplica.Status;
+
+    /// <summary>The node's latest status; null before it has started.</summary>
+    public NodeStatus? StatusOrNull => host.Replica?.Status;
+
+    /// <summary>The node's Raft group. Needs <see cref="IsStarted"/>.</summary>
+    public GroupId Group => host.StartedReplica.Group;
+
+    /// <summary>Counters for metrics. Needs <see cref="IsStarted"/>.</summary>
+    public NodeCounters Counters => host.StartedReplica.Counters;
+
+    /// <summary>The latest applied state, for revisions, sizes and hashes; null before the start and while a snapshot loads. It checks no permissions.</summary>
+    public KvView? View => host.Replica?.View;
+
+    /// <summary>Waits until this node has applied everything that the cluster has committed. Needs <see cref="IsStarted"/>.</summary>
+    public ValueTask<RefusalReason> ConfirmReadAsync(int timeoutMs) => host.StartedReplica.ConfirmReadAsync(Clock.NowMs + timeoutMs);
+
+    /// <summary>Asks the leader about every member, within the request timeout. Needs <see cref="IsStarted"/>.</summary>
+    public ValueTask<ClusterView> DescribeClusterAsync() => host.StartedReplica.DescribeClusterAsync(Clock.NowMs + settings.RequestTimeoutMs);
+
+    /// <summary>Completes once <see cref="IsServing"/> is true.</summary>
+    public Task WaitUntilServingAsync(CancellationToken cancellationToken) => _serving.Task.WaitAsync(cancellationToken);
+
+    /// <summary>Waits until the node has started and caught up, then sets <see cref="IsServing"/>. The server calls it once.</summary>
+    public async Task CatchUpAsync(CancellationToken cancellationToken)
+    {
+        await host.WaitUntilStartedAsync(cancellationToken);
+        while (await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded)
+        {
+            await Task.Delay(PollIntervalMs, cancellationToken);
+        }
+
+        _serving.SetResult();
+    }
+}

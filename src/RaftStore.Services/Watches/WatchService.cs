@@ -1,0 +1,54 @@
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Tables;
+using RaftStore.Node.Watches;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Limits;
+
+namespace RaftStore.Services.Watches;
+
+/// <summary>Opens watches for every API. Thread-safe.</summary>
+internal sealed class WatchService(NodeHost host, KvService store, ClientLimits limits, ServerSettings settings)
+{
+    private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.UpperElectionTimeoutMs);
+
+    /// <summary>The memory of new changes that wait for slow watches, in bytes.</summary>
+    public long BacklogBytes => _hub.BacklogBytes;
+
+    /// <summary>Begins a watch.</summary>
+    /// <param name="after">It reports the changes after this revision; null to begin after everything that was read or written so far.</param>
+    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCall call, WatchQuery query, long? after)
+    {
+        ReadOutcome read = await store.ReadAsync(call, new ReadConstraints(IsStale: after is not null));
+        if (read.View is not { } view || read.Problem is not null)
+        {
+            return (null, read.Problem);
+        }
+
+        AuthView rules = view.Table<AuthView>();
+        AccountPermissions rights = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.RightsBy(rules);
+        if (!view.MayRead(query.Keys) || !rights.IsAuthenticated)
+        {
+            call.Audit?.Write(ProblemType.Forbidden.Name);
+            throw new AccessDeniedException(rights.IsAuthenticated);
+        }
+
+        call.Audit?.Write("ok");
+        long first = view.WatchableRevision;
+        if (after < first - 1)
+        {
+            return (null, new Problem(ProblemType.Compacted,
+                $"The changes before revision {first} have been compacted. Read the present values, then watch from revision {first} or later.")
+            {
+                StoreRevision = view.Revision,
+            });
+        }
+
+        return limits.TakeWatch(ClientId.Of(call.Caller)) is { } place
+            ? (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, place), null)
+            : (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
+    }
+}
