@@ -49,4 +49,7 @@ public sealed record NodeOptions
     /// <summary>On a full disk, puts are refused once the log has less space than this left. The rest is for deletions, compactions and settings. A follower
     /// also needs it for what its leader had sent before it heard that the disk is full: tens of thousands of deletions, or a full window of puts.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
+
+    /// <summary>Receives the durations of syncs, commits and applying; null to measure nothing.</summary>
+    public INodeObserver? Observer { get; init; }
 }

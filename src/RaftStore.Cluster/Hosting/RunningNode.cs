@@ -85,7 +85,7 @@ internal sealed class RunningNode : IDisposable
                 member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);
             Replica replica = new(MakeOptions(settings, identity, budget), recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
-            NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients);
+            NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients, new ProcessTuning());
             faults?.Drive(runtime);
             RunningNode running = new(identity, replica, transport, runtime, recovered.Log, surroundings, settings, onRemoved);
             runtime.Start();

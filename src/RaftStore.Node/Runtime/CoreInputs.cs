@@ -56,6 +56,11 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
 
     private void Take(LogFinished finished)
     {
+        if (finished.Completion.SyncMicroseconds > 0)
+        {
+            context.Options.Observer?.LogSynced(TimeSpan.FromMicroseconds(finished.Completion.SyncMicroseconds));
+        }
+
         log.Finished(finished.Completion, _core);
         held.Persisted(finished.Completion.Token, _core.Term);
     }

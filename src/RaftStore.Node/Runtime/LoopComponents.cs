@@ -35,7 +35,7 @@ internal sealed class LoopComponents
         _log = new LogState(start.Log, context.Options.LogReserveBytes);
         _held = new HeldMessages(message => context.Outbox.Send(message));
         LeaderlessTimer absence = new(context);
-        _writes = new WritePath(context, _log, absence, writePool);
+        _writes = new WritePath(context, _log, absence, writePool, start.Microseconds);
         Applier = new Applier(start, context, _writes.Proposed);
         _reads = new ReadPath(context, absence, Applier);
         LogRetention retention = new(context, _log);

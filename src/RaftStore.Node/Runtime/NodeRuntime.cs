@@ -33,6 +33,7 @@ public sealed class NodeRuntime : IDisposable
     private readonly ThreadRoles _roster = new(static () => NodeClock.SystemMs);
     private readonly InlinePolicy _place = new();
     private readonly RecentClients _clients;
+    private readonly IProcessTuning? _tuning;
     private readonly Thread _firstThread;
     private readonly Thread _secondThread;
     private readonly Thread _snapshotThread;
@@ -49,8 +50,11 @@ public sealed class NodeRuntime : IDisposable
     /// <param name="onFatal">Called once with the exception, by the thread that failed. The node does nothing more, and the process must end.</param>
     /// <param name="clock">The node's clock; null for one that runs at the machine's speed.</param>
     /// <param name="clients">Who sends requests; null if nobody counts them.</param>
-    public NodeRuntime(Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, RecentClients? clients = null)
+    /// <param name="tuning">Optimizations for the whole process; null to leave the process alone.</param>
+    public NodeRuntime(
+        Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, RecentClients? clients = null, IProcessTuning? tuning = null)
     {
+        _tuning = tuning;
         _clients = clients ?? new RecentClients();
         _clock = clock ?? new NodeClock();
         _replica = replica;
@@ -63,9 +67,7 @@ public sealed class NodeRuntime : IDisposable
                 ? _clock.NowMs
                 : throw new OperationCanceledException("The node is stopping; its snapshot was not finished.");
         };
-
-        // Free the dropped state now: there is memory for only one, and the collector might act too late. Almost no objects are in use now, so this is quick.
-        _replica.SnapshotWorker.Reclaim = () => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        _replica.SnapshotWorker.Reclaim = tuning is null ? null : tuning.CollectGarbage;
         _firstThread = MakeThread("raftstore-1", RunDuties);
         _secondThread = MakeThread("raftstore-2", RunDuties);
         _snapshotThread = MakeThread("raftstore-snapshot", RunSnapshots);
@@ -88,7 +90,7 @@ public sealed class NodeRuntime : IDisposable
     public void Start()
     {
         _isStarted = true;
-        _cores = new IdleCores(_place, CountRequests);
+        _cores = new IdleCores(_place, CountRequests, _tuning);
         _firstThread.Start();
         _secondThread.Start();
         _snapshotThread.Start();

@@ -123,6 +123,7 @@ internal sealed class Applier
                 isOverdue = false;
                 Publish();
                 _appliedUs += _microseconds() - startUs;
+                _context.Options.Observer?.Applied(TimeSpan.FromMicroseconds(_appliedUs));
                 Reclaim();
                 startUs = _microseconds();
             }

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Measures how many cores are idle. Tells <see cref="ThreadScheduling"/> four times a second, and <see cref="InlinePolicy"/> once.</summary>
+/// <summary>Measures how many cores are idle. Tells <see cref="IProcessTuning"/> four times a second, and <see cref="InlinePolicy"/> once.</summary>
 internal sealed class IdleCores : IDisposable
 {
     private const int IntervalMs = 250;
@@ -15,7 +15,7 @@ internal sealed class IdleCores : IDisposable
 
     private readonly InlinePolicy _place;
     private readonly Func<int> _requests;
-    private readonly ThreadScheduling _scheduling = new();
+    private readonly IProcessTuning? _tuning;
     private readonly Timer _timer;
     private long _lookedAt = Stopwatch.GetTimestamp();
     private double _idleSeconds = IdleSeconds();
@@ -27,10 +27,11 @@ internal sealed class IdleCores : IDisposable
     /// <summary>Starts measuring.</summary>
     /// <param name="place">Told once a second.</param>
     /// <param name="requests">Returns the number of pending requests; called on the thread pool.</param>
-    public IdleCores(InlinePolicy place, Func<int> requests)
+    public IdleCores(InlinePolicy place, Func<int> requests, IProcessTuning? tuning)
     {
         _place = place;
         _requests = requests;
+        _tuning = tuning;
         _timer = new Timer(_ => Look(), state: null, IntervalMs, Timeout.Infinite);
     }
 
@@ -75,7 +76,7 @@ internal sealed class IdleCores : IDisposable
         // A container may use fewer cores than the machine has.
         double idleCores = Math.Min((idleSeconds - _idleSeconds) / seconds, Environment.ProcessorCount - ((ownSeconds - _ownSeconds) / seconds));
         (_idleSeconds, _ownSeconds) = (idleSeconds, ownSeconds);
-        _scheduling.Judge(idleCores, _requests());
+        _tuning?.OnLoadSampled(idleCores, _requests());
         _idleCoreSeconds += idleCores * seconds;
         _judgedSeconds += seconds;
         if (++_looks == LooksPerJudgement)

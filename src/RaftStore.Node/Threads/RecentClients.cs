@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Threads;
 
-/// <summary>Counts the connections that were busy lately, so that <see cref="ThreadScheduling"/> notices a load of stale reads. Any thread.</summary>
+/// <summary>Counts the connections that were busy lately, so that <see cref="IProcessTuning"/> notices a load of stale reads. Any thread.</summary>
 public sealed class RecentClients
 {
     private int _period = 1;

@@ -16,6 +16,7 @@ internal sealed class WritePath : LoopComponent
     private readonly ForwardResponder _replies;
     private readonly ForwardHandler _intake;
     private readonly Forwarder _forwarder;
+    private readonly CommitTimer? _commitTimer;
 
     // Writes not proposed or forwarded yet: from callers here and, if this node leads, from other members.
     private readonly WaiterList<WriteWaiter> _waiting = new();
@@ -23,7 +24,7 @@ internal sealed class WritePath : LoopComponent
     private readonly List<WriteWaiter> _candidates = [];
     private ReadOnlyMemory<byte>[] _payloads = new ReadOnlyMemory<byte>[64];
 
-    public WritePath(LoopContext context, LogState log, LeaderlessTimer absence, WaiterPool<WriteWaiter> pool)
+    public WritePath(LoopContext context, LogState log, LeaderlessTimer absence, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
     {
         _context = context;
         _room = new WriteAdmission(context, log);
@@ -31,6 +32,7 @@ internal sealed class WritePath : LoopComponent
         _replies = new ForwardResponder(context);
         _intake = new ForwardHandler(context, pool, _replies, TakeOfOther);
         _forwarder = new Forwarder(context, _waiting, Finish);
+        _commitTimer = context.Options.Observer is { } observer ? new CommitTimer(context.Core, observer, microseconds) : null;
         Proposed = new ProposedWrites(context, Retry, Finish);
     }
 
@@ -90,6 +92,7 @@ internal sealed class WritePath : LoopComponent
     /// <summary>Proposes or forwards all waiting writes at once.</summary>
     public override void Push()
     {
+        _commitTimer?.ReportCommitted();
         if (_context.IsLeader)
         {
             _intake.Lead(_context.Core.Term);
@@ -181,6 +184,11 @@ internal sealed class WritePath : LoopComponent
         {
             int count = CountForOneProposal(first);
             ProposeResult result = _context.Core.Propose(_payloads.AsSpan(first, count));
+            if (result.Status == ProposeStatus.Appended)
+            {
+                _commitTimer?.Proposed(new EntryId(result.FirstIndex + count - 1, result.Term));
+            }
+
             for (int place = 0; place < count; place++)
             {
                 HaveProposed(_candidates[first + place], result, place);

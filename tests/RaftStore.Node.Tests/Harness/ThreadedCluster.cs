@@ -65,7 +65,7 @@ internal sealed class ThreadedCluster : IDisposable
         /// <summary>Set once the node has failed.</summary>
         public ManualResetEventSlim HasFailed { get; } = new();
 
-        public void Start()
+        public void Start(IProcessTuning? tuning = null)
         {
             using DataDirectory directory = DataDirectory.Open(Disk, "data");
             NodeIdentity identity = directory.Identity ?? new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, cluster._founders);
@@ -89,7 +89,7 @@ internal sealed class ThreadedCluster : IDisposable
                 }
 
                 HasFailed.Set();
-            });
+            }, tuning: tuning);
             Runtime.Start();
         }
 

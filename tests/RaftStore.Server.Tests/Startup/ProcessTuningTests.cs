@@ -1,12 +1,12 @@
 using System.Globalization;
-using RaftStore.Node.Threads;
+using RaftStore.Server.Startup;
 
-namespace RaftStore.Node.Tests.Threads;
+namespace RaftStore.Server.Tests.Startup;
 
 /// <summary>They run alone, because other tests start nodes, which change the policy of the whole process.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 [Collection(Name)]
-public sealed class ThreadSchedulingTests
+public sealed class ProcessTuningTests
 {
     private const string Name = "Thread scheduling";
 
@@ -22,30 +22,30 @@ public sealed class ThreadSchedulingTests
     [InlineData(OneCore, 64, false)]
     public void IsBatch_OnlyWithManyRequestsAndNoIdleCore(double idleCores, int requests, bool expected)
     {
-        ThreadScheduling scheduling = new();
-        Look(scheduling, idleCores, requests);
-        Assert.Equal(expected, scheduling.IsBatch);
+        ProcessTuning tuning = new();
+        Sample(tuning, idleCores, requests);
+        Assert.Equal(expected, tuning.IsBatch);
 
         // The test's own threads get theirs back.
-        Look(scheduling, OneCore, 0);
-        Assert.False(scheduling.IsBatch);
+        Sample(tuning, OneCore, 0);
+        Assert.False(tuning.IsBatch);
     }
 
     [Fact]
     public void IsBatch_ALittleLessLoad_Stays()
     {
-        ThreadScheduling scheduling = new();
-        Look(scheduling, NoCore, 64);
+        ProcessTuning tuning = new();
+        Sample(tuning, NoCore, 64);
 
-        Look(scheduling, 0.4, 3);
+        Sample(tuning, 0.4, 3);
 
-        Assert.True(scheduling.IsBatch);
-        Look(scheduling, OneCore, 0);
+        Assert.True(tuning.IsBatch);
+        Sample(tuning, OneCore, 0);
     }
 
     // The tests may have been started with a policy of their own, and that one must stay.
     [Fact]
-    public void Judge_ProcessWithItsOwnPolicy_LeavesIt()
+    public void OnLoadSampled_ProcessWithItsOwnPolicy_LeavesIt()
     {
         if (!OperatingSystem.IsLinux())
         {
@@ -53,11 +53,11 @@ public sealed class ThreadSchedulingTests
         }
 
         int before = Policy();
-        ThreadScheduling scheduling = new();
+        ProcessTuning tuning = new();
 
-        Look(scheduling, NoCore, 64);
+        Sample(tuning, NoCore, 64);
         int underLoad = Policy();
-        Look(scheduling, OneCore, 0);
+        Sample(tuning, OneCore, 0);
 
         Assert.Equal(before == OtherPolicy ? BatchPolicy : before, underLoad);
         Assert.Equal(before, Policy());
@@ -67,11 +67,11 @@ public sealed class ThreadSchedulingTests
     private static int Policy()
         => int.Parse(File.ReadAllText("/proc/thread-self/stat").Split(')')[^1].Split(' ')[39], CultureInfo.InvariantCulture);
 
-    private static void Look(ThreadScheduling scheduling, double idleCores, int requests)
+    private static void Sample(ProcessTuning tuning, double idleCores, int requests)
     {
         for (int i = 0; i < 20; i++)
         {
-            scheduling.Judge(idleCores, requests);
+            tuning.OnLoadSampled(idleCores, requests);
         }
     }
 }

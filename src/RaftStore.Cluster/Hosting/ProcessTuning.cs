@@ -1,13 +1,14 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
+using RaftStore.Node;
 
-namespace RaftStore.Node.Threads;
+namespace RaftStore.Server.Startup;
 
-/// <summary>Decides what Linux does when a thread of this process wakes up and no core is idle: it interrupts a running thread, or lets it finish its slice
-/// (SCHED_BATCH).</summary>
-/// <remarks>If there are many requests and all cores are busy, a thread that waits a little finds several requests when it runs, not one. That saves up to half
-/// of the CPU time. A single client gets its answer sooner if threads are interrupted. See ADR 18.</remarks>
-internal sealed partial class ThreadScheduling
+/// <summary>Tunes a process that runs one node and nothing else: it forces a collection before a snapshot is loaded, and chooses the threads' scheduling
+/// policy on Linux.</summary>
+/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running one. If all cores are busy, it then finds several requests instead of one,
+/// which saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
+internal sealed partial class ProcessTuning : IProcessTuning
 {
     /// <summary>With fewer idle cores than this, the machine is busy.</summary>
     private const double Busy = 0.5;
@@ -26,18 +27,18 @@ internal sealed partial class ThreadScheduling
 
     private const string OwnThreads = "/proc/self/task";
 
-    // A policy that somebody chose for the process stays.
+    // Keep a policy that the operator has set for the process.
     private readonly bool _mayChoose = OperatingSystem.IsLinux() && Directory.Exists(OwnThreads) && GetPolicy(0) == OtherPolicy;
 
     private double _requests;
 
-    /// <summary>True while running threads should finish their slice. They do, unless the process has a policy of its own.</summary>
+    /// <summary>True while the load calls for SCHED_BATCH.</summary>
     public bool IsBatch { get; private set; }
 
-    /// <summary>Decides again, based on the last quarter of a second. One thread.</summary>
-    /// <param name="idleCores">How many cores were idle.</param>
-    /// <param name="requests">How many requests are pending now.</param>
-    public void Judge(double idleCores, int requests)
+    // There may be memory for only one state, and the collector might free the dropped one too late.
+    public void CollectGarbage() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+
+    public void OnLoadSampled(double idleCores, int requests)
     {
         _requests += (requests - _requests) / 4;
         bool isBatch = IsBatch ? idleCores < Relaxed && _requests >= Few : idleCores < Busy && _requests >= Many;

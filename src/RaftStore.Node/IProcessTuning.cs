@@ -1,0 +1,15 @@
+namespace RaftStore.Node;
+
+/// <summary>Optimizations that affect the whole process. A node never applies them by itself, because it may share its process with other code. Only
+/// a program that owns the process passes an implementation to <see cref="Runtime.NodeRuntime"/>.</summary>
+public interface IProcessTuning
+{
+    /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot in its place. Few objects are alive
+    /// at this point, so a full collection is quick. It may block.</summary>
+    void CollectGarbage();
+
+    /// <summary>Called four times a second on the thread pool, one call at a time. It must not throw.</summary>
+    /// <param name="idleCores">The average number of idle cores since the last call; 0 if the system does not report it.</param>
+    /// <param name="requests">About how many requests are pending now.</param>
+    void OnLoadSampled(double idleCores, int requests);
+}

@@ -1,0 +1,94 @@
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Tests.Harness;
+
+namespace RaftStore.Node.Tests.Runtime;
+
+public sealed class HookTests
+{
+    [Fact]
+    public void Observer_Write_GetsItsCommitAndApplyDurations()
+    {
+        RecordingObserver observer = new();
+        TestCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 100);
+        TestNode leader = cluster.RunUntilLeader();
+        observer.Commits.Clear();
+        observer.Applies.Clear();
+        leader.IsDiskStalled = true;
+
+        ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "1");
+        cluster.Settle();
+        cluster.Run(70);
+        Assert.Empty(observer.Commits);
+        leader.IsDiskStalled = false;
+        cluster.Await(write);
+
+        Assert.Equal(TimeSpan.FromMilliseconds(70), Assert.Single(observer.Commits));
+        Assert.InRange(Assert.Single(observer.Applies), TimeSpan.FromMicroseconds(100), TimeSpan.FromMilliseconds(1));
+        Assert.NotEmpty(observer.Syncs);
+    }
+
+    [Fact]
+    public void Observer_ProposalOverwritten_GetsNoCommit()
+    {
+        RecordingObserver observer = new();
+        TestCluster cluster = new(3, options => options with { Observer = observer });
+        TestNode old = cluster.RunUntilLeader();
+        cluster.Isolate(old);
+        Assert.Equal(WriteCertainty.Unknown, cluster.Await(cluster.Write(old, "a", "1")).Certainty);
+
+        cluster.Heal();
+        cluster.RunUntil(() => old.Status.AppliedIndex == cluster.LeaderOrNull?.Status.AppliedIndex, "the old leader catches up");
+        cluster.Run(100);
+
+        Assert.Empty(observer.Commits);
+    }
+
+    [Fact]
+    public void Tuning_SnapshotInstalled_CollectsOnce()
+    {
+        RecordingTuning tuning = new();
+        TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
+        using NodeRuntime notStarted = new(behind.Replica, behind.Log, _ => { }, tuning: tuning);
+
+        cluster.RunUntil(() => behind.Replica.Counters.SnapshotsInstalled == 1, "the snapshot is installed");
+
+        Assert.Equal(1, tuning.Collections);
+    }
+
+    [Fact]
+    public async Task Tuning_NodeRuns_GetsLoadSamples()
+    {
+        RecordingTuning tuning = new();
+        using ThreadedCluster cluster = new(1);
+
+        cluster.Machines[0].Start(tuning);
+
+        Assert.Equal(0, await tuning.FirstSample.Task.WaitAsync(TimeSpan.FromSeconds(30)));
+    }
+
+    private sealed class RecordingObserver : INodeObserver
+    {
+        public List<TimeSpan> Syncs { get; } = [];
+
+        public List<TimeSpan> Commits { get; } = [];
+
+        public List<TimeSpan> Applies { get; } = [];
+
+        public void LogSynced(TimeSpan duration) => Syncs.Add(duration);
+
+        public void Committed(TimeSpan duration) => Commits.Add(duration);
+
+        public void Applied(TimeSpan duration) => Applies.Add(duration);
+    }
+
+    private sealed class RecordingTuning : IProcessTuning
+    {
+        public int Collections { get; private set; }
+
+        public TaskCompletionSource<int> FirstSample { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public void CollectGarbage() => Collections++;
+
+        public void OnLoadSampled(double idleCores, int requests) => FirstSample.TrySetResult(requests);
+    }
+}
