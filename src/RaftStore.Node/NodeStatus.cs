@@ -113,3 +113,17 @@ public sealed record DiskShortage(long FreeBytes, long NeededBytes);
 
 /// <summary>Duration of a log write with its sync, in microseconds.</summary>
 public readonly record struct SyncLatency(long P50Microseconds, long P99Microseconds, long MaxMicroseconds);
+
+/// <summary>Why a node's state is known to differ from the others'.</summary>
+/// <param name="Index">The applied index at which the hashes were compared.</param>
+/// <param name="OwnHash">The hash of this node's state.</param>
+/// <param name="OtherHash">The hash of a majority's states or, without a majority, of one other member's.</param>
+/// <param name="HasMajority">False if no majority agreed, so that it is unknown which state is right.</param>
+public sealed record DivergenceReport(long Index, string OwnHash, string OtherHash, bool HasMajority);
+
+/// <summary>The progress of loading a snapshot. The old state is dropped first, so that memory holds only one. Until the snapshot is loaded, the node serves no
+/// data and does not lead.</summary>
+/// <param name="LastIncluded">The last entry in it.</param>
+/// <param name="LoadedBytes">Bytes of it loaded so far.</param>
+/// <param name="LengthBytes">Its length in bytes.</param>
+public sealed record SnapshotLoad(EntryId LastIncluded, long LoadedBytes, long LengthBytes);

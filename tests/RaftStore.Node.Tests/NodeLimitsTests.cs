@@ -1,8 +1,8 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Tests.Harness;
-using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
@@ -350,11 +350,9 @@ public sealed class NodeLimitsTests
         TestNode leader = cluster.RunUntilLeader();
         NodeId peer = cluster.Followers[0].Id;
         long lastIndex = leader.Replica.Status.CommitIndex;
-        WriteWaiter write = new WaiterPool<WriteWaiter>(own => new WriteWaiter(own)).Rent();
-        write.Command = "no command at all"u8.ToArray();
-        write.DeadlineMs = cluster.NowMs + 1000;
+        ForwardedCommand command = new(Id: 1, TimeoutMs: 1000, "no command at all"u8.ToArray());
         Envelope envelope = new(TestCluster.ClusterId, peer, leader.Id, leader.Replica.Status.Term);
-        byte[] frame = Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [write], ForwardCodec.BytesOf(write.Command), firstId: 1, cluster.NowMs));
+        byte[] frame = Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]));
 
         Assert.Contains("cannot be applied", leader.Replica.Receive(peer, PeerChannel.Bulk, frame), StringComparison.Ordinal);
         cluster.Run(300);

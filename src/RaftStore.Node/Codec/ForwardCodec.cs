@@ -1,6 +1,5 @@
 using RaftStore.Kv;
 using RaftStore.Node.Messages;
-using RaftStore.Node.Waiters;
 using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
@@ -24,19 +23,23 @@ internal static class ForwardCodec
     public static int BytesOf(in ForwardedResult result)
         => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
-    /// <summary>Encodes writes. The first one gets the id <paramref name="firstId"/>, the others the following ids.</summary>
-    /// <param name="lengthBytes">The sum of <see cref="BytesOf(ReadOnlyMemory{byte})"/> over the writes.</param>
-    public static PeerFrame Encode(Envelope envelope, IReadOnlyList<WriteWaiter> writes, int lengthBytes, ulong firstId, long nowMs)
+    /// <summary>Encodes commands.</summary>
+    public static PeerFrame Encode(Envelope envelope, ReadOnlySpan<ForwardedCommand> commands)
     {
-        FrameWriter writer = new(FrameKind.ForwardRequest, envelope, sizeof(uint) + lengthBytes);
-        writer.UInt32((uint)writes.Count);
-        for (int i = 0; i < writes.Count; i++)
+        int length = 0;
+        foreach (ref readonly ForwardedCommand command in commands)
         {
-            WriteWaiter write = writes[i];
-            writer.UInt64(firstId + (ulong)i);
-            writer.UInt32((uint)Math.Clamp(write.DeadlineMs - nowMs, 1, int.MaxValue));
-            writer.UInt32((uint)write.Command.Length);
-            write.Command.Span.CopyTo(writer.Reserve(write.Command.Length));
+            length += BytesOf(command.Command);
+        }
+
+        FrameWriter writer = new(FrameKind.ForwardRequest, envelope, sizeof(uint) + length);
+        writer.UInt32((uint)commands.Length);
+        foreach (ref readonly ForwardedCommand command in commands)
+        {
+            writer.UInt64(command.Id);
+            writer.UInt32(command.TimeoutMs);
+            writer.UInt32((uint)command.Command.Length);
+            command.Command.Span.CopyTo(writer.Reserve(command.Command.Length));
         }
 
         return writer.Finish();

@@ -105,8 +105,8 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             FrameKind.StateRequest => new StateRequest(from, to, term, reader.Number()),
             FrameKind.ClusterStatusRequest => DecodeQuestion(envelope, ref reader),
             FrameKind.ClusterStatusResponse => DecodeAnswer(envelope, ref reader),
-            FrameKind.AdminRequest => AdminRecords.FromRequest(envelope, reader.Bytes((uint)reader.Remaining)),
-            FrameKind.AdminResponse => AdminRecords.FromResponse(envelope, reader.Bytes((uint)reader.Remaining)),
+            FrameKind.AdminRequest => AdminCodec.FromRequest(envelope, reader.Bytes((uint)reader.Remaining)),
+            FrameKind.AdminResponse => AdminCodec.FromResponse(envelope, reader.Bytes((uint)reader.Remaining)),
             _ => null,
         };
         bool isSound = message is not null && reader.IsComplete;

@@ -79,7 +79,7 @@ public sealed class LogFetchWorker
         catch (DataDirectoryException damage)
         {
             // Everything in it is applied, so a snapshot of the state can replace the damaged part.
-            _reports.AddEvent(new LogDamaged(request.UpTo, damage.Diagnosis));
+            _reports.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
             _reports.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }
 
@@ -96,6 +96,3 @@ public sealed class LogFetchWorker
         }
     }
 }
-
-/// <summary>Reports that this node's log is damaged on disk, somewhere before that entry.</summary>
-internal sealed record LogDamaged(long BeforeIndex, string Reason);

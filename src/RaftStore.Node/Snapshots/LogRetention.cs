@@ -25,7 +25,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     public void Installed(NodeId peer, long index) => _installed[peer] = index;
 
     /// <summary>Records damage in a part of the log that is already applied.</summary>
-    public void Damaged(LogDamaged damaged, long coveredIndex)
+    public void Damaged(DamagedLog damaged, long coveredIndex)
     {
         DamagedBeforeIndex = Math.Max(DamagedBeforeIndex, damaged.BeforeIndex);
         log.Release(coveredIndex, NeededAfter());

@@ -100,8 +100,8 @@ internal sealed class SnapshotScheduler : LoopComponent
         inputs.Add<SnapshotSaved>(Take);
         inputs.Add<SnapshotNotSaved>(Take);
         inputs.Add<SnapshotNeedsSpace>(needs => _awaited = (needs.NeededBytes, _context.NowMs + AwaitedMs));
-        inputs.Add<SnapshotDamaged>(Take);
-        inputs.Add<LogDamaged>(Take);
+        inputs.Add<DamagedSnapshot>(Take);
+        inputs.Add<DamagedLog>(Take);
     }
 
     public override void Tick()
@@ -200,10 +200,10 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>Handles damage to the newest snapshot on disk. Its content is still in memory, and is written again.</summary>
-    private void Take(SnapshotDamaged damaged)
+    private void Take(DamagedSnapshot damaged)
     {
-        _context.DamagedSnapshot = new DamagedSnapshot(damaged.Metadata.LastIncluded, damaged.Reason);
-        if (damaged.Metadata.LastIncluded.Index == LatestIndex)
+        _context.DamagedSnapshot = damaged;
+        if (damaged.LastIncluded.Index == LatestIndex)
         {
             LatestIndex = 0;
             _isLatestDamaged = true;
@@ -211,9 +211,9 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>Handles damage in a part of the log that is applied. A snapshot replaces it, and nothing is read from there for followers.</summary>
-    private void Take(LogDamaged damaged)
+    private void Take(DamagedLog damaged)
     {
-        _context.DamagedLog = new DamagedLog(damaged.BeforeIndex, damaged.Reason);
+        _context.DamagedLog = damaged;
         _retention.Damaged(damaged, LatestIndex);
     }
 

@@ -68,7 +68,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         catch (DataDirectoryException damage)
         {
             store.MarkDamaged(refused.File);
-            reports.AddEvent(new SnapshotDamaged(refused.File.Metadata, damage.Diagnosis));
+            reports.AddEvent(new DamagedSnapshot(refused.File.Metadata.LastIncluded, damage.Diagnosis));
             for (int i = _sends.Count - 1; i >= 0; i--)
             {
                 if (_sends[i].File == refused.File)

@@ -141,3 +141,16 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         return null;
     }
 }
+
+/// <summary>The job of one of a node's two main threads.</summary>
+internal enum ThreadRole
+{
+    /// <summary>Nothing more: the node is stopping.</summary>
+    None,
+
+    /// <summary>It runs the pump.</summary>
+    EventLoop,
+
+    /// <summary>It writes the log.</summary>
+    Log,
+}

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
@@ -22,7 +23,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
 
     private readonly WriteTable _underWay = new();
     private readonly WaiterList<WriteWaiter> _committed = new();
-    private readonly List<WriteWaiter> _frame = [];
+    private readonly List<ForwardedCommand> _frame = [];
     private readonly RetryDelay _pause = new();
     private (NodeId Leader, long Term) _followed;
     private long _followedSinceMs;
@@ -209,11 +210,16 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             }
 
             bytes = longer;
-            _frame.Add(write);
+            _frame.Add(new ForwardedCommand(Id: 0, (uint)Math.Clamp(write.DeadlineMs - context.NowMs, 1, int.MaxValue), write.Command));
         }
 
         ulong firstId = context.Ids.Next(_frame.Count);
-        PeerFrame frame = ForwardCodec.Encode(context.Outbox.EnvelopeFor(context.Core, leader), _frame, bytes, firstId, context.NowMs);
+        for (int i = 0; i < _frame.Count; i++)
+        {
+            _frame[i] = _frame[i] with { Id = firstId + (ulong)i };
+        }
+
+        PeerFrame frame = ForwardCodec.Encode(context.Outbox.EnvelopeFor(context.Core, leader), CollectionsMarshal.AsSpan(_frame));
         if (!context.Outbox.Send(leader, PeerChannel.Bulk, frame))
         {
             return false;
@@ -221,8 +227,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
 
         for (int i = 0; i < _frame.Count; i++)
         {
-            WriteWaiter write = _frame[i];
-            waiting.Remove(write);
+            WriteWaiter write = waiting.RemoveFirst()!;
             write.Stage = WriteStage.Forwarded;
             write.ForwardedTo = leader;
             write.ForwardedMs = context.NowMs;

@@ -1,7 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
-using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
@@ -89,18 +88,9 @@ internal static class FrameSamples
 
     public static PeerFrame Forward(params string[] commands)
     {
-        WaiterPool<WriteWaiter> pool = new(own => new WriteWaiter(own));
-        List<WriteWaiter> writes = [];
-        foreach (string command in commands)
-        {
-            WriteWaiter write = pool.Rent();
-            write.Command = System.Text.Encoding.UTF8.GetBytes(command);
-            write.DeadlineMs = 1500;
-            writes.Add(write);
-        }
-
-        return ForwardCodec.Encode(
-            new Envelope(Cluster, From, To, Term), writes, writes.Sum(write => ForwardCodec.BytesOf(write.Command)), firstId: 1000, nowMs: 500);
+        ForwardedCommand[] forwarded =
+            [.. commands.Select((command, i) => new ForwardedCommand(1000 + (ulong)i, TimeoutMs: 1000, System.Text.Encoding.UTF8.GetBytes(command)))];
+        return ForwardCodec.Encode(new Envelope(Cluster, From, To, Term), forwarded);
     }
 
     public static PeerFrame Results(FrameKind kind = FrameKind.ForwardResponse)

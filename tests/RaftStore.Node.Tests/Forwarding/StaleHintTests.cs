@@ -1,6 +1,6 @@
 using RaftStore.Node.Codec;
+using RaftStore.Node.Messages;
 using RaftStore.Node.Tests.Harness;
-using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests.Forwarding;
@@ -30,13 +30,11 @@ public sealed class StaleHintTests
 
             return true;
         };
-        WriteWaiter write = new WaiterPool<WriteWaiter>(own => new WriteWaiter(own)).Rent();
-        write.Command = TestCluster.Put("a", "1");
-        write.DeadlineMs = cluster.NowMs + 10_000;
+        ForwardedCommand command = new(Id: 1, TimeoutMs: 10_000, TestCluster.Put("a", "1"));
         Envelope envelope = new(TestCluster.ClusterId, mistaken.Id, asked.Id, asked.Status.Term);
 
         Assert.Null(asked.Replica.Receive(mistaken.Id, PeerChannel.Bulk,
-            Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [write], ForwardCodec.BytesOf(write.Command), firstId: 1, cluster.NowMs))));
+            Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]))));
         cluster.Run(2000);
 
         // It does not refuse the write either: this node never led that term, so it cannot know whether another copy was applied.

@@ -5,7 +5,7 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Node.Codec;
 
 /// <summary>Converts questions and answers about changes that only the leader can make, to and from protobuf.</summary>
-internal static class AdminRecords
+internal static class AdminCodec
 {
     /// <summary>Means that the receiver of the question does not lead.</summary>
     private const uint NotLeader = uint.MaxValue;
