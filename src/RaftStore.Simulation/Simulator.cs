@@ -1,6 +1,6 @@
-using RaftStore.Simulation.Faults;
-using RaftStore.Simulation.Workload;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation;
 
@@ -33,7 +33,7 @@ public static class Simulator
     /// <summary>Runs a seed with the given faults instead of those it draws.</summary>
     public static SimulationResult Run(ulong seed, FaultProfile profile, long faultyMs = DefaultFaultyMs, Action<string>? listener = null)
     {
-        World world = new(seed, profile, listener);
+        SimulationRun world = new(seed, profile, listener);
         string? broken = null;
         string? failure = null;
         try
@@ -47,7 +47,7 @@ public static class Simulator
             failure = Describe(world, broken, exception);
         }
 
-        return new SimulationResult(seed, world.Trace.Hash, profile, world.Workload.Counts, world.Invariants.Sightings, world.Events.NowMs,
+        return new SimulationResult(seed, world.Trace.Hash, profile, world.Counts, world.Coverage.Hits, world.Events.NowMs,
             failure)
         { BrokenRule = broken };
     }

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation;
 

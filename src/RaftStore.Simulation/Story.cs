@@ -1,10 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Reflection;
-using RaftStore.Simulation.Faults;
-using RaftStore.Simulation.Founding;
+using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
-using RaftStore.Simulation.Workload;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation;
 

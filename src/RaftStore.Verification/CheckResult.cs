@@ -1,3 +1,5 @@
+using RaftStore.Verification.Operations;
+
 namespace RaftStore.Verification;
 
 /// <summary>The outcome of a check.</summary>

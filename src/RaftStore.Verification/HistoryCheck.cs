@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Verification.Keys;
+using RaftStore.Verification.Operations;
 using RaftStore.Verification.Revisions;
 using RaftStore.Verification.Search;
 

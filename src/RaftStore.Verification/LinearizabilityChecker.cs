@@ -1,3 +1,4 @@
+using RaftStore.Verification.Operations;
 using RaftStore.Verification.Search;
 
 namespace RaftStore.Verification;

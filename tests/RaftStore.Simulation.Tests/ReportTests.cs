@@ -1,5 +1,5 @@
-using RaftStore.Simulation.Faults;
-using RaftStore.Simulation.Workload;
+using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Tests;
 

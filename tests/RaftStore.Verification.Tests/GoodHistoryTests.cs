@@ -1,3 +1,4 @@
+using RaftStore.Verification.Operations;
 using static RaftStore.Verification.Tests.Support.Histories;
 
 namespace RaftStore.Verification.Tests;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using RaftStore.Verification.Operations;
 using RaftStore.Verification.Tests.Support;
 using Xunit.Abstractions;
 using static RaftStore.Verification.Tests.Support.Histories;

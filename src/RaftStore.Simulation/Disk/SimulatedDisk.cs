@@ -1,4 +1,4 @@
-using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 using RaftStore.Storage.Files;
 

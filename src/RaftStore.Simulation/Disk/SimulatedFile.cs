@@ -1,5 +1,5 @@
 using System.Numerics;
-using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Disk;

@@ -5,9 +5,10 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
 
 namespace RaftStore.Simulation.Faults;
 
@@ -16,13 +17,15 @@ namespace RaftStore.Simulation.Faults;
 internal sealed class Deceiver
 {
     private readonly World _world;
+    private readonly MembershipWorks _membership;
     private readonly RandomStream _random;
     private SimulatedMachine? _victim;
     private QuarantineCare? _care;
 
-    public Deceiver(World world)
+    public Deceiver(World world, MembershipWorks membership)
     {
         _world = world;
+        _membership = membership;
         _random = new RandomStream(world.Seed, "deceiver");
     }
 
@@ -31,7 +34,7 @@ internal sealed class Deceiver
         if (_world.Profile.DeceivesOne)
         {
             _victim = _world.Machines[_random.Below(_world.Profile.Machines)];
-            _care = new QuarantineCare(_world, _random, _victim, () => false);
+            _care = new QuarantineCare(_world, _membership, _random, _victim, () => false);
             Again();
         }
     }

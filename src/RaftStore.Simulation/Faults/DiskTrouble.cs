@@ -1,8 +1,10 @@
 using RaftStore.Raft;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Faults;
@@ -15,15 +17,19 @@ internal sealed class DiskTrouble
     private const int IoError = 5;
 
     private readonly World _world;
+    private readonly MembershipWorks _membership;
+    private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
     // What a machine knew for certain when its disk was damaged, by machine number: it never continues with less. A power cut may lose the note of the
     // durable end after the last sync. Then rot in what that sync wrote cannot be told from a torn tail.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
-    public DiskTrouble(World world)
+    public DiskTrouble(World world, MembershipWorks membership, ClusterInvariants invariants)
     {
         _world = world;
+        _membership = membership;
+        _invariants = invariants;
         _random = new RandomStream(world.Seed, "disk trouble");
     }
 
@@ -55,7 +61,7 @@ internal sealed class DiskTrouble
         catch (DataDirectoryException exception) when (machine.IsDamaged)
         {
             Replace(machine, exception);
-            _world.Invariants.Saw("damaged disk refused, node replaced");
+            _world.Coverage.Hit("damaged disk refused, node replaced");
         }
         catch (DataDirectoryException exception)
         {
@@ -74,7 +80,7 @@ internal sealed class DiskTrouble
             work();
 
             // If the disk failed and no exception came, the process has retried or ignored the error. Then the contents of the disk are unknown.
-            ClusterInvariants.Check(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
+            Require.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
             return true;
         }
         catch (SimulatedPowerCutException)
@@ -86,15 +92,15 @@ internal sealed class DiskTrouble
             // If only requests that need space are refused, a node keeps running. It stops if the file system reports a full disk for any operation: after a
             // failed sync the disk's contents are unknown, whatever the reason.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
-            ClusterInvariants.Check(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
-            _world.Invariants.Saw("log failed");
-            _world.Invariants.Saw("log failed on a full disk", exception.Errno == NoSpace ? 1 : 0);
+            Require.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
+            _world.Coverage.Hit("log failed");
+            _world.Coverage.Hit("log failed on a full disk", exception.Errno == NoSpace ? 1 : 0);
             machine.Kill($"exit code 4: {exception.Message}");
         }
         catch (DataDirectoryException exception) when (machine.IsDamaged)
         {
             Replace(machine, exception);
-            _world.Invariants.Saw("damage found in use, node replaced");
+            _world.Coverage.Hit("damage found in use, node replaced");
         }
 
         return false;
@@ -117,7 +123,7 @@ internal sealed class DiskTrouble
         {
             // Rot and a power cut together had looked like a torn tail, but the leader knows better.
             Replace(machine, exception);
-            _world.Invariants.Saw("lost entries noticed, node replaced");
+            _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;
         }
     }
@@ -126,7 +132,7 @@ internal sealed class DiskTrouble
     private void Replace(SimulatedMachine machine, Exception exception)
     {
         machine.Kill($"exit code 3: {exception.Message}");
-        _world.Membership.LoseDisk(machine);
+        _membership.LoseDisk(machine);
     }
 
     private void Every(int meanMs, Action<SimulatedMachine> strike)
@@ -163,8 +169,8 @@ internal sealed class DiskTrouble
         _world.Trace.Tell($"{machine.Id}'s disk has {machine.Disk.CapacityBytes - machine.Disk.UsedBytes} bytes left");
         _world.Events.After(_random.Between(500_000, 9_000_000), () =>
         {
-            _world.Invariants.Saw("disk full", machine.Disk.RefusedForSpace > refusedBefore ? 1 : 0);
-            _world.Invariants.Saw("log had no room", machine.Replica is { Status.HasLogSpace: false } ? 1 : 0);
+            _world.Coverage.Hit("disk full", machine.Disk.RefusedForSpace > refusedBefore ? 1 : 0);
+            _world.Coverage.Hit("log had no room", machine.Replica is { Status.HasLogSpace: false } ? 1 : 0);
             machine.Disk.CapacityBytes = long.MaxValue;
             _world.Trace.Tell($"{machine.Id}'s disk has room again");
             RestartLater(machine);
@@ -174,7 +180,7 @@ internal sealed class DiskTrouble
     // While in use, or between two lives of the process. From now on the machine counts as lost, since any later read may hit the damage.
     private void Rot(SimulatedMachine machine)
     {
-        if (_world.Membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !_world.Atlas.CanLose([machine]))
+        if (_membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !_membership.Budget.CanLose([machine]))
         {
             return;
         }
@@ -182,15 +188,15 @@ internal sealed class DiskTrouble
         long durable = replica.Core.DurableIndex;
 
         // A term that it has only just heard of, and has told nobody, may be lost with the process.
-        long term = _world.Invariants.HardStateOnPlatter(machine).Term;
+        long term = _invariants.HardStateOnPlatter(machine).Term;
         if (_random.OneIn(2))
         {
             if (Damage.Inflict(machine.Disk, _random, ofSnapshot: _random.OneIn(2)) is { } rot)
             {
                 machine.IsDamaged = Tell(machine, rot);
-                _world.Invariants.Saw("disk damaged in use");
+                _world.Coverage.Hit("disk damaged in use");
                 _known[machine.Number] = (Math.Min(replica.Core.CommitIndex, durable), term, machine.Disk.SectorsLost);
-                _world.Membership.Mourn();
+                _membership.Mourn();
             }
 
             return;
@@ -198,15 +204,15 @@ internal sealed class DiskTrouble
 
         machine.Kill("killed");
         machine.IsDamaged = Damage.Inflict(machine.Disk, _random) is { } damage && Tell(machine, damage);
-        _world.Membership.Mourn();
+        _membership.Mourn();
         machine.Start();
         if (machine.IsUp)
         {
-            ClusterInvariants.Check(
+            Require.That(
                 machine.Replica!.Core.LastEntry.Index >= durable && machine.Replica.Core.Term >= term,
                 $"{machine.Id} keeps running with a log up to {machine.Replica.Core.LastEntry} in term {machine.Replica.Core.Term}, although {durable} was "
                     + $"durable in term {term} before its disk was damaged");
-            _world.Invariants.Saw("damaged disk repaired or harmless");
+            _world.Coverage.Hit("damaged disk repaired or harmless");
         }
     }
 
@@ -215,19 +221,19 @@ internal sealed class DiskTrouble
         if (_known.TryGetValue(machine.Number, out (long Committed, long Term, long SectorsLost) known) && known.SectorsLost == machine.Disk.SectorsLost)
         {
             (EntryId last, long term) = (machine.Replica!.Core.LastEntry, machine.Replica.Core.Term);
-            ClusterInvariants.Check(
+            Require.That(
                 last.Index >= known.Committed && term >= known.Term,
                 $"{machine.Id} starts with a log up to {last} in term {term}, although committed entry {known.Committed} was durable here in term "
                     + $"{known.Term} when its disk was damaged");
-            _world.Invariants.Saw("node started from a disk damaged in use");
+            _world.Coverage.Hit("node started from a disk damaged in use");
         }
     }
 
     private bool Tell(SimulatedMachine machine, Damage damage)
     {
         _world.Trace.Tell($"{machine.Id}'s disk is damaged: {damage.InWords}");
-        _world.Invariants.Saw("disk damaged");
-        _world.Invariants.Saw($"disk damaged: {damage.Kind}");
+        _world.Coverage.Hit("disk damaged");
+        _world.Coverage.Hit($"disk damaged: {damage.Kind}");
         return true;
     }
 

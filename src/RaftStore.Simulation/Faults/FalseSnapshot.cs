@@ -5,25 +5,13 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Raft;
-using RaftStore.Simulation.Workload;
+using RaftStore.Simulation.Clients;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Faults;
-
-/// <summary>A version whose value differs from the written one.</summary>
-/// <param name="Key">Its key.</param>
-/// <param name="ModRevision">Its revision.</param>
-internal sealed record FalseVersion(string Key, long ModRevision)
-{
-    /// <summary>The prefix of every false value; no client writes a value that begins like this.</summary>
-    public const byte Mark = (byte)'w';
-
-    /// <summary>True for a value that nobody wrote.</summary>
-    public static bool IsFalse(string? value) => value is { Length: > 0 } && value[0] == Mark;
-}
 
 /// <summary>Rewrites a snapshot so that one value is different but every checksum is right, even the state hash. A node cannot tell it from a true one by
 /// itself.</summary>

@@ -5,9 +5,9 @@ using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
 
 namespace RaftStore.Simulation.Faults;
 
@@ -15,8 +15,6 @@ namespace RaftStore.Simulation.Faults;
 /// which anybody could find out. It must not prevent elections; the second phase shows whether it did.</summary>
 internal sealed class Intruder
 {
-    private const uint FirstId = 1_000_000;
-
     private readonly World _world;
     private readonly RandomStream _random;
 
@@ -25,9 +23,6 @@ internal sealed class Intruder
         _world = world;
         _random = new RandomStream(world.Seed, "intruder");
     }
-
-    /// <summary>True if the cluster never gave out that id.</summary>
-    public static bool IsStranger(NodeId id) => id.Value >= FirstId;
 
     public void Start()
     {
@@ -55,7 +50,7 @@ internal sealed class Intruder
         }
 
         bool isStranger = _random.OneIn(2);
-        NodeId from = isStranger ? new NodeId(FirstId + (uint)_random.Below(3)) : present[_random.Below(present.Count)].Id;
+        NodeId from = isStranger ? new NodeId(World.FirstForeignId + (uint)_random.Below(3)) : present[_random.Below(present.Count)].Id;
         if (from == victim.Id)
         {
             return;
@@ -65,7 +60,7 @@ internal sealed class Intruder
         long term = Math.Max(1, replica.Core.Term + steps[isStranger ? _random.Below(steps.Length) : _random.Between(3, 4)]);
         PeerFrame frame = MessageEncoder.Encode(_world.Cluster, Draw(from, victim.Id, term), out PeerChannel channel);
         victim.Receive(from, channel, SimulatedNetwork.Flatten(frame));
-        _world.Invariants.Saw(isStranger ? "stranger sent a message" : "impossible term sent in a member's name");
+        _world.Coverage.Hit(isStranger ? "stranger sent a message" : "impossible term sent in a member's name");
     }
 
     private Message Draw(NodeId from, NodeId to, long term)

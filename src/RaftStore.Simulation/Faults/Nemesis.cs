@@ -1,6 +1,6 @@
 using RaftStore.Raft;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
 
 namespace RaftStore.Simulation.Faults;
 
@@ -45,7 +45,7 @@ internal sealed class Nemesis
         if (_random.OneIn(10))
         {
             _world.Trace.Tell("all machines lose power at once");
-            _world.Invariants.Saw("all machines lost power at once");
+            _world.Coverage.Hit("all machines lost power at once");
             foreach (SimulatedMachine machine in _world.Present)
             {
                 Down(machine, machine.PowerCut);
@@ -58,7 +58,7 @@ internal sealed class Nemesis
         switch (_random.Below(3))
         {
             case 0:
-                _world.Invariants.Saw("process killed", victim.IsUp ? 1 : 0);
+                _world.Coverage.Hit("process killed", victim.IsUp ? 1 : 0);
                 Down(victim, () => victim.Kill("killed"));
                 break;
             case 1:
@@ -96,7 +96,7 @@ internal sealed class Nemesis
         if (machine.IsUp && !machine.IsPaused)
         {
             machine.Pause();
-            _world.Invariants.Saw(machine.Replica!.Status.Role == RaftRole.Leader ? "leader paused" : "process paused");
+            _world.Coverage.Hit(machine.Replica!.Status.Role == RaftRole.Leader ? "leader paused" : "process paused");
             _world.Events.After(_random.Between(10_000, 5_000_000), () =>
             {
                 if (machine.IsPaused)

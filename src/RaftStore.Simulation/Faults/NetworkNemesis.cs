@@ -1,7 +1,7 @@
 using RaftStore.Raft;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
 
 namespace RaftStore.Simulation.Faults;
 
@@ -122,7 +122,7 @@ internal sealed class NetworkNemesis
 
         Obstacle obstacle = _random.OneIn(2) ? Obstacle.Between([one], [other]) : new Obstacle([(one, other)]);
         Tell($"the link between {one} and {other} keeps failing and recovering");
-        _world.Invariants.Saw("link flapped");
+        _world.Coverage.Hit("link flapped");
         FlapOn(obstacle, (int)_random.Between(2, MaxFlaps));
     }
 
@@ -163,7 +163,7 @@ internal sealed class NetworkNemesis
             });
         }
 
-        _world.Invariants.Saw("machines clogged one by one");
+        _world.Coverage.Hit("machines clogged one by one");
         while (clogs.Count > 0)
         {
             int drawn = _random.Below(clogs.Count);
@@ -186,7 +186,7 @@ internal sealed class NetworkNemesis
         }
 
         _world.Network.HalfOpen(from, to);
-        _world.Invariants.Saw("connection half-open");
+        _world.Coverage.Hit("connection half-open");
         Tell($"{from}'s connections to {to} are dead, but it does not know");
         Later(_random.Between(10_000, MaxNoticedUs), () =>
         {
@@ -210,7 +210,7 @@ internal sealed class NetworkNemesis
         }
 
         _world.Network.Narrow(from, to, bytesPerSecond);
-        _world.Invariants.Saw("link narrowed");
+        _world.Coverage.Hit("link narrowed");
         Tell($"the link from {from} to {to} carries only {bytesPerSecond} bytes per second");
         EndLater(() => _world.Network.Narrow(from, to, 0));
     }
@@ -220,7 +220,7 @@ internal sealed class NetworkNemesis
         if (DrawLink() is var (from, to))
         {
             _world.Network.Reconnect(from, to);
-            _world.Invariants.Saw("connection replaced");
+            _world.Coverage.Hit("connection replaced");
             Tell($"{from} reconnects to {to}");
         }
     }
@@ -228,7 +228,7 @@ internal sealed class NetworkNemesis
     private void Raise(Obstacle obstacle, string situation, string line)
     {
         _world.Network.Raise(obstacle);
-        _world.Invariants.Saw(situation);
+        _world.Coverage.Hit(situation);
         Tell(line);
         EndLater(() => _world.Network.Clear(obstacle));
     }

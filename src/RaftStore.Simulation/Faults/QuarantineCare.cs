@@ -1,7 +1,7 @@
-using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Faults;
@@ -10,6 +10,7 @@ namespace RaftStore.Simulation.Faults;
 internal sealed class QuarantineCare
 {
     private readonly World _world;
+    private readonly MembershipWorks _membership;
     private readonly RandomStream _random;
     private readonly SimulatedMachine _patient;
     private readonly Func<bool> _isRight;
@@ -19,9 +20,10 @@ internal sealed class QuarantineCare
 
     /// <summary>Takes care of a machine.</summary>
     /// <param name="isRight">Whether its state is right after all, as far as a person can tell by comparing it with the others.</param>
-    public QuarantineCare(World world, RandomStream random, SimulatedMachine patient, Func<bool> isRight)
+    public QuarantineCare(World world, MembershipWorks membership, RandomStream random, SimulatedMachine patient, Func<bool> isRight)
     {
         _world = world;
+        _membership = membership;
         _random = random;
         _patient = patient;
         _isRight = isRight;
@@ -53,16 +55,16 @@ internal sealed class QuarantineCare
             IsQuarantined = true;
             _isAsked = false;
             _world.Trace.Tell($"{_patient.Id} is quarantined: {report}");
-            _world.Invariants.Saw("node quarantined");
+            _world.Coverage.Hit("node quarantined");
         }
         else if (!_wasRestarted && _random.OneIn(3) && _patient.Disk.FileExists($"{SimulatedMachine.DataPath}/{QuarantineMarker.Name}"))
         {
             Restart();
         }
-        else if (_world.Membership.DrawUp(_random) is { } asked)
+        else if (_world.DrawUp(_random) is { } asked)
         {
             _isAsked = true;
-            _world.Membership.Run(Errand.Repair(asked, _patient.Id, trusts: _isRight() && !report.HasMajority, timeoutMs: 1_000, _ => { }));
+            _membership.Run(Errand.Repair(asked, _patient.Id, trusts: _isRight() && !report.HasMajority, timeoutMs: 1_000, _ => { }));
         }
     }
 
@@ -72,8 +74,8 @@ internal sealed class QuarantineCare
         _patient.Kill("an operator restarts it");
         _patient.Start();
         bool isLost = _patient.Replica is { Status.Divergence: null };
-        ClusterInvariants.Check(!isLost, $"{_patient.Id} was restarted and is no longer quarantined");
-        _world.Invariants.Saw("quarantine survived a restart", _patient.IsUp ? 1 : 0);
+        Require.That(!isLost, $"{_patient.Id} was restarted and is no longer quarantined");
+        _world.Coverage.Hit("quarantine survived a restart", _patient.IsUp ? 1 : 0);
     }
 
     // A crash may come before the quarantine is on disk; then the node detects the fault again.
@@ -85,8 +87,8 @@ internal sealed class QuarantineCare
         }
 
         bool isSameLife = _life == _patient.Life;
-        ClusterInvariants.Check(_isAsked || !isSameLife, $"{_patient.Id} is no longer quarantined, but nobody asked for that");
-        _world.Invariants.Saw("quarantined node repaired", _isAsked && isSameLife ? 1 : 0);
+        Require.That(_isAsked || !isSameLife, $"{_patient.Id} is no longer quarantined, but nobody asked for that");
+        _world.Coverage.Hit("quarantined node repaired", _isAsked && isSameLife ? 1 : 0);
         IsOver = _isAsked;
         IsQuarantined = false;
     }

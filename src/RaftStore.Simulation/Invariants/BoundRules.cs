@@ -10,7 +10,8 @@ using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Replication;
 using RaftStore.Raft.State;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
@@ -43,7 +44,7 @@ internal static class BoundRules
     public static void CheckStart(NodeId id, RecoveredNode recovered)
     {
         RecoveredLog found = recovered.Found;
-        ClusterInvariants.Check(
+        Require.That(
             found.CommitIndex == found.Base.Index && recovered.Start.Initial.Applied == found.Base,
             $"{id} starts with entry {recovered.Start.Initial.Applied} applied and a log from {found.Base} on, but only {found.CommitIndex} is "
                 + $"known to be committed");
@@ -64,7 +65,7 @@ internal static class BoundRules
         // The leader refuses proposals based on this number, so it must return to zero together with the entries it counts. Entries that the leader starts
         // with, its first entry and configurations are always accepted.
         bool isAllApplied = log.AppliedIndex == log.Last.Index;
-        ClusterInvariants.Check((log.UnappliedBytes == 0) == isAllApplied && log.UnappliedBytes >= 0,
+        Require.That((log.UnappliedBytes == 0) == isAllApplied && log.UnappliedBytes >= 0,
             $"{id} has applied {log.AppliedIndex} of a log up to {log.Last} and counts {log.UnappliedBytes} bytes unapplied");
         if (core.Role == RaftRole.Leader)
         {
@@ -76,7 +77,7 @@ internal static class BoundRules
     {
         InflightWindow window = follower.Inflight;
         bool isWithin = window.InTransit <= options.MaxInflightMessages && window.Bytes >= 0 && (window.Bytes <= options.MaxInflightBytes || window.Count == 1);
-        ClusterInvariants.Check(
+        Require.That(
             isWithin && (window.Count == 0) == (window.Bytes == 0) && (window.Count == 0 || follower.State == ProgressState.Replicate),
             $"{id} has {window.Count} messages of {window.Bytes} bytes in flight to {follower.Id}, {window.InTransit} of them perhaps on the way, in state "
                 + $"{follower.State}; the limits are {options.MaxInflightMessages} and {options.MaxInflightBytes}");
@@ -89,9 +90,9 @@ internal static class BoundRules
         Check(id, "held bytes of commands", input.HeldBytes, options.MaxInputBytes);
         Check(id, "bytes of waiting frames", input.FrameBytes, InputQueue.MaxFrameBytes);
         Check(id, "waiting questions", input.ControlRequests, InputQueue.MaxControlRequests);
-        ClusterInvariants.Check(input.Waiters == pump.Writes + pump.Reads,
+        Require.That(input.Waiters == pump.Writes + pump.Reads,
             $"{id} counts {input.Waiters} waiting callers, but holds {pump.Writes} writes and {pump.Reads} reads");
-        ClusterInvariants.Check(pump.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
+        Require.That(pump.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
     }
 
     private static void CheckPump(NodeId id, LoopLoad pump)

@@ -11,7 +11,8 @@ using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -32,11 +33,11 @@ internal sealed class ClusterInvariants
     private readonly Dictionary<long, UInt128> _hashes = [];
     private readonly Dictionary<NodeId, Observed> _last = [];
     private readonly Dictionary<NodeId, (long Taken, long Installed, DamagedSnapshot? Damaged)> _snapshots = [];
-    private readonly Dictionary<string, long> _sightings = new(StringComparer.Ordinal);
 
     public ClusterInvariants(World world)
     {
         _world = world;
+        Corruption = new InjectedCorruption(world);
         _messages = new MessageRules(this);
         _resends = new ResendRules(world, this);
         _configurations = new ConfigurationRules(world, this);
@@ -48,8 +49,11 @@ internal sealed class ClusterInvariants
     /// <summary>What the committed log should have done.</summary>
     public ModelRules Model { get; }
 
-    /// <summary>How often each rare situation occurred. If one never occurs in a batch of runs, the batch tests less than we think.</summary>
-    public IReadOnlyDictionary<string, long> Sightings => new SortedDictionary<string, long>(_sightings, StringComparer.Ordinal);
+    /// <summary>The corruption that was injected into a machine's state, which some invariants must allow for.</summary>
+    public InjectedCorruption Corruption { get; }
+
+    /// <summary>The run's coverage points.</summary>
+    public Coverage Coverage => _world.Coverage;
 
     /// <summary>The newest configuration that any node knows to be committed, and its entry.</summary>
     public (long Index, Configuration Configuration) CommittedConfiguration => _configurations.Committed;
@@ -60,21 +64,12 @@ internal sealed class ClusterInvariants
     /// <summary>Called when the cluster has formed.</summary>
     public void Founded() => _configurations.Founded();
 
-    /// <summary>Counts a rare situation.</summary>
-    public void Saw(string situation, long times = 1)
-    {
-        if (times > 0)
-        {
-            CollectionsMarshal.GetValueRefOrAddDefault(_sightings, situation, out _) += times;
-        }
-    }
-
     public void FrameSent(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
     {
         string? error = new FrameDecoder(_world.Cluster, to).TryDecode(from, channel, frame, out Message? message);
-        Check(error is null, $"{from} sends {to} a frame that it cannot read: {error}");
+        Require.That(error is null, $"{from} sends {to} a frame that it cannot read: {error}");
         _world.Trace.Note(Crc32C.Compute(frame));
-        Saw("answer to a forwarded write sent again", message is ForwardResponse && channel == PeerChannel.Control ? 1 : 0);
+        Coverage.Hit("answer to a forwarded write sent again", message is ForwardResponse && channel == PeerChannel.Control ? 1 : 0);
         _messages.Sent(_world.Machine(from)!, message!);
         _reads.Sent(_world.Machine(from)!, message!);
         _resends.Sent(message!);
@@ -87,15 +82,12 @@ internal sealed class ClusterInvariants
     /// <summary>Called when an operator received the result of a membership change.</summary>
     public void Told(MembershipChange change, AdminOutcome outcome) => _configurations.Told(change, outcome);
 
-    /// <summary>Called when a machine becomes a member; the cluster gave it that id.</summary>
-    public static void Admitted(NodeId id, bool isFirst) => Check(isFirst, $"two machines were given the id {id}");
-
     /// <summary>Called when a member received a frame from a removed one.</summary>
     public void HeardRemoved(NodeId to, NodeId from, PeerChannel channel, byte[] frame)
     {
         bool isCampaign = new FrameDecoder(_world.Cluster, to).TryDecode(from, channel, frame, out Message? message) is null
             && message is PreVoteRequest or VoteRequest;
-        Saw("removed node ignored", isCampaign ? 1 : 0);
+        Coverage.Hit("removed node ignored", isCampaign ? 1 : 0);
     }
 
     /// <summary>Whether that entry would survive the worst possible power cut on a machine.</summary>
@@ -112,15 +104,15 @@ internal sealed class ClusterInvariants
     {
         BoundRules.CheckStart(id, recovered);
         long snapshotIndex = recovered.Start.Snapshots.Latest?.Metadata.LastIncluded.Index ?? 0;
-        Saw("start applied entries while reading them", recovered.Start.Initial.Applied.Index > snapshotIndex ? 1 : 0);
-        Saw("torn tail recovered", recovered.Found.TornBytes > 0 ? 1 : 0);
+        Coverage.Hit("start applied entries while reading them", recovered.Start.Initial.Applied.Index > snapshotIndex ? 1 : 0);
+        Coverage.Hit("torn tail recovered", recovered.Found.TornBytes > 0 ? 1 : 0);
     }
 
     /// <summary>Called when a process has started from the contents of its disk.</summary>
     public void Started(SimulatedMachine machine)
     {
         bool isBehind = _last.Remove(machine.Id, out Observed before) && before.Applied > machine.Replica!.Core.LastEntry.Index;
-        Saw("node restarted without entries it had applied", isBehind ? 1 : 0);
+        Coverage.Hit("node restarted without entries it had applied", isBehind ? 1 : 0);
         _snapshots.Remove(machine.Id);
         _messages.Started(machine);
         _platters.Started(machine);
@@ -135,7 +127,7 @@ internal sealed class ClusterInvariants
         RaftNode core = machine.Replica!.Core;
         Observed before = _last.GetValueOrDefault(machine.Id);
         Kv.Reads.KvView? view = machine.Replica.View;
-        Check(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
+        Require.That(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
 
         // While a snapshot is loaded there is nothing to see; afterwards the checks continue from the earlier values.
         Observed now = view is null
@@ -163,7 +155,7 @@ internal sealed class ClusterInvariants
         CheckOrder(machine.Id, core, now);
         if (now.Applied > before.Applied && now.Applied > core.DurableIndex)
         {
-            Saw("entry applied before it was durable there");
+            Coverage.Hit("entry applied before it was durable there");
             _platters.AppliedEarly(machine.Id, now.Applied);
         }
 
@@ -181,21 +173,12 @@ internal sealed class ClusterInvariants
         }
     }
 
-    /// <summary>Called when a log writer has run.</summary>
-    public void AfterSync(SimulatedMachine machine) => _world.Trace.Note(machine.Disk.Operations);
-
     /// <summary>Called when a client was told that its write is applied.</summary>
     public void Acknowledged(long revision) => _platters.Acknowledged(revision);
 
-    public void AtEnd()
+    /// <summary>Checks every disk, and the recovery from one of them. The cluster must have converged.</summary>
+    public void CheckDisks()
     {
-        _world.Workload.CheckHistory();
-        Check(
-            _world.Workload.IsFinished && Convergence.IsReached(_world),
-            $"the cluster has not converged a minute after everything was healed: {Convergence.Describe(_world)}, "
-                + $"{string.Join("; ", _world.Machines.Select(Describe))}");
-        Model.CheckAnswers();
-        _world.Workload.FinishWatches();
         foreach (SimulatedMachine machine in _world.Machines.Where(machine => !machine.Id.IsNone && !machine.IsWiped && !machine.IsDamaged))
         {
             _platters.Inspect(machine);
@@ -204,48 +187,25 @@ internal sealed class ClusterInvariants
         new RecoveryRules(_world).AtEnd();
     }
 
-    /// <summary>Returns only if the rule holds; the message is built only if it does not.</summary>
-    public static void Check(bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref Invariant.Message message)
-    {
-        if (!holds)
-        {
-            throw new SimulationFailureException(message.ToString());
-        }
-    }
-
-    /// <summary>Returns only if the rule holds.</summary>
-    public static void Check(bool holds, string message)
-    {
-        if (!holds)
-        {
-            throw new SimulationFailureException(message);
-        }
-    }
-
-    private static string Describe(SimulatedMachine machine) => machine.Replica is not { } replica
-        ? $"{machine.Name} ({machine.Id}) is {(machine.IsWiped ? "wiped" : machine.HasLeft ? "removed" : machine.IsDark ? "dark" : "down")}"
-        : $"{machine.Id} {replica.Core.Role} of term {replica.Core.Term}, log up to {replica.Core.LastEntry}, durable {replica.Core.DurableIndex}, commit "
-            + $"{replica.Core.CommitIndex}, applied {replica.View?.AppliedIndex}{(replica.Status.HasLogSpace ? "" : ", log full")}";
-
     // I5: term, commit, applied, revision and compacted revision never go back within one life of a process. A restart may forget the commit index and what
     // depends on it, but only down to what is durable; Started checks that.
     private static void CheckMonotony(NodeId id, Observed before, Observed now)
     {
-        Check(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
-        Check(now.Commit >= before.Commit, $"{id} goes back from commit index {before.Commit} to {now.Commit}");
-        Check(now.Applied >= before.Applied && now.ViewIndex >= before.ViewIndex,
+        Require.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
+        Require.That(now.Commit >= before.Commit, $"{id} goes back from commit index {before.Commit} to {now.Commit}");
+        Require.That(now.Applied >= before.Applied && now.ViewIndex >= before.ViewIndex,
             $"{id} goes back from applied index {before.Applied}/{before.ViewIndex} to {now.Applied}/{now.ViewIndex}");
-        Check(now.Revision >= before.Revision, $"{id} goes back from revision {before.Revision} to {now.Revision}");
-        Check(now.Compacted >= before.Compacted, $"{id} goes back from compacted revision {before.Compacted} to {now.Compacted}");
+        Require.That(now.Revision >= before.Revision, $"{id} goes back from revision {before.Revision} to {now.Revision}");
+        Require.That(now.Compacted >= before.Compacted, $"{id} goes back from compacted revision {before.Compacted} to {now.Compacted}");
     }
 
     // A node applies only committed entries, and commits only entries that it has. Its own disk may be behind: see PlatterRules.AppliedEarly.
     private static void CheckOrder(NodeId id, RaftNode core, Observed now)
     {
-        Check(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");
-        Check(now.Applied <= now.Commit, $"{id} applied {now.Applied} with commit index {now.Commit}");
-        Check(core.DurableIndex <= core.LastEntry.Index, $"{id} has {core.DurableIndex} durable of a log that ends in {core.LastEntry}");
-        Check(now.ViewIndex == now.Applied, $"{id} shows index {now.ViewIndex}, but handed out {now.Applied}");
+        Require.That(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");
+        Require.That(now.Applied <= now.Commit, $"{id} applied {now.Applied} with commit index {now.Commit}");
+        Require.That(core.DurableIndex <= core.LastEntry.Index, $"{id} has {core.DurableIndex} durable of a log that ends in {core.LastEntry}");
+        Require.That(now.ViewIndex == now.Applied, $"{id} shows index {now.ViewIndex}, but handed out {now.Applied}");
     }
 
     private void NoteSnapshots(SimulatedMachine machine)
@@ -260,27 +220,27 @@ internal sealed class ClusterInvariants
 
         if (now.Damaged is not null && now.Damaged != before.Damaged)
         {
-            Check(machine.IsDamaged, $"{machine.Id} finds snapshot {now.Damaged.LastIncluded} damaged, although nothing damaged it: {now.Damaged.Reason}");
-            Saw("snapshot rotted in use and is replaced");
+            Require.That(machine.IsDamaged, $"{machine.Id} finds snapshot {now.Damaged.LastIncluded} damaged, although nothing damaged it: {now.Damaged.Reason}");
+            Coverage.Hit("snapshot rotted in use and is replaced");
         }
 
         if (now.Installed > before.Installed)
         {
-            Saw("snapshot installed");
+            Coverage.Hit("snapshot installed");
             _world.Trace.Tell($"{machine.Id} has installed a snapshot up to entry {machine.Replica.Core.AppliedIndex}");
-            Saw("snapshot carrying a configuration installed", _configurations.HasNewMembers(machine) ? 1 : 0);
+            Coverage.Hit("snapshot carrying a configuration installed", _configurations.HasNewMembers(machine) ? 1 : 0);
         }
 
         if (now.Taken > before.Taken)
         {
-            Saw("snapshot taken");
+            Coverage.Hit("snapshot taken");
             _world.Trace.Tell($"{machine.Id} has saved a snapshot");
             if (!machine.IsDamaged)
             {
                 _platters.CheckSnapshot(machine);
             }
 
-            Saw("snapshot taken with members from an installed one", _configurations.IsOfSecondGeneration(machine) ? 1 : 0);
+            Coverage.Hit("snapshot taken with members from an installed one", _configurations.IsOfSecondGeneration(machine) ? 1 : 0);
         }
 
         _snapshots[machine.Id] = now;
@@ -295,18 +255,18 @@ internal sealed class ClusterInvariants
             RaftRole.Leader => $"{machine.Id} leads term {now.Term}",
             _ => $"{machine.Id} {(before == RaftRole.Leader ? "steps down" : "follows")} in term {now.Term}",
         });
-        Saw($"became {now.Role}");
+        Coverage.Hit($"became {now.Role}");
         if (before == RaftRole.Leader)
         {
-            Saw("leader stepped down");
+            Coverage.Hit("leader stepped down");
         }
 
         if (now.Role == RaftRole.Leader)
         {
             // I1: at most one leader per term, ever.
-            Check(_leaders.TryAdd(now.Term, machine.Id) || _leaders[now.Term] == machine.Id,
+            Require.That(_leaders.TryAdd(now.Term, machine.Id) || _leaders[now.Term] == machine.Id,
                 $"{_leaders[now.Term]} and {machine.Id} both lead term {now.Term}");
-            Saw($"leader elected among {machine.Replica!.Core.Configuration.VoterIds.Length} voters");
+            Coverage.Hit($"leader elected among {machine.Replica!.Core.Configuration.VoterIds.Length} voters");
             _logs.BecameLeader(machine);
             _configurations.BecameLeader(machine, voter => _messages.HasVoted(voter, now.Term, machine.Id));
         }
@@ -315,7 +275,7 @@ internal sealed class ClusterInvariants
     // I4 and I10: all nodes apply the same entry at the same index, in order and once, so states at equal indexes are equal.
     private void CheckHash(NodeId id, long index, Kv.Reads.KvView view)
     {
-        if (_world.Forger.IsIn(view))
+        if (Corruption.IsIn(view))
         {
             return;
         }
@@ -327,7 +287,7 @@ internal sealed class ClusterInvariants
         }
         else
         {
-            Check(_hashes[index] == hash,
+            Require.That(_hashes[index] == hash,
                 $"{id} has state hash {view.Hash} at index {index}, but another node had {_hashes[index].ToString("x32", CultureInfo.InvariantCulture)}");
         }
     }

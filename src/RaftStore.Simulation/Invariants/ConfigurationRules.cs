@@ -5,7 +5,8 @@ using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -42,7 +43,7 @@ internal sealed class ConfigurationRules
         foreach (Entry entry in batch)
         {
             Configuration? configuration = ConfigurationCodec.TryDecode(entry.Payload);
-            ClusterInvariants.Check(configuration is not null, $"entry {entry.Id} is committed as a configuration, but is not one");
+            Require.That(configuration is not null, $"entry {entry.Id} is committed as a configuration, but is not one");
             Commit(entry.Id.Index, configuration!);
             _committedTerm = term;
         }
@@ -88,9 +89,9 @@ internal sealed class ConfigurationRules
     public void BecameLeader(SimulatedMachine machine, Func<NodeId, bool> hasVoted)
     {
         RaftNode core = machine.Replica!.Core;
-        _invariants.Saw("learner led until a voter could", core.Configuration.IsLearner(machine.Id) ? 1 : 0);
+        _invariants.Coverage.Hit("learner led until a voter could", core.Configuration.IsLearner(machine.Id) ? 1 : 0);
         bool isRemoved = core.Term > _committedTerm && Committed.Configuration.WasRemoved(machine.Id);
-        ClusterInvariants.Check(!isRemoved, $"{machine.Id} leads term {core.Term}, although entry {Committed.Index}, which removed it, is committed");
+        Require.That(!isRemoved, $"{machine.Id} leads term {core.Term}, although entry {Committed.Index}, which removed it, is committed");
         CheckMajorities(core.Configuration, id => id == machine.Id || hasVoted(id),
             () => $"{machine.Id} leads term {core.Term} without the votes of a majority");
     }
@@ -103,17 +104,17 @@ internal sealed class ConfigurationRules
         switch (change)
         {
             case AddLearner add when outcome.Result == AdminResult.Done:
-                ClusterInvariants.Check(isGone || now.Find(outcome.Member)?.Name == add.Name,
+                Require.That(isGone || now.Find(outcome.Member)?.Name == add.Name,
                     $"{add.Name} was reported added as member {outcome.Member}, but {Describe(now)} is committed");
                 break;
             case AddLearner { Instance: 0 } add when outcome.Result is not (AdminResult.Done or AdminResult.Unknown):
                 _neverAdded.Add(add.Name);
                 break;
             case RemoveMember when outcome.Result == AdminResult.Done:
-                ClusterInvariants.Check(isGone, $"{outcome.Member} was reported removed, but {Describe(now)} is committed");
+                Require.That(isGone, $"{outcome.Member} was reported removed, but {Describe(now)} is committed");
                 break;
             case PromoteLearner when outcome.Result == AdminResult.Done:
-                ClusterInvariants.Check(isGone || now.IsVoter(outcome.Member), $"{outcome.Member} was reported promoted, but {Describe(now)} is committed");
+                Require.That(isGone || now.IsVoter(outcome.Member), $"{outcome.Member} was reported promoted, but {Describe(now)} is committed");
                 break;
         }
     }
@@ -121,7 +122,7 @@ internal sealed class ConfigurationRules
     /// <summary>A snapshot contains the members as of its last entry.</summary>
     public void CheckSnapshot(NodeId holder, SnapshotMetadata snapshot)
     {
-        ClusterInvariants.Check(
+        Require.That(
             IsOf(snapshot.LastIncluded.Index, snapshot.Configuration, holder),
             $"{holder} has a snapshot of entry {snapshot.LastIncluded} with {Describe(snapshot.Configuration)}, but "
                 + $"{Describe(At(snapshot.LastIncluded.Index))} was in force");
@@ -158,12 +159,12 @@ internal sealed class ConfigurationRules
         {
             // Ids are never reused: a committed id always stands for the same name.
             string first = _names.GetValueOrDefault(member.Id, member.Name);
-            ClusterInvariants.Check(first == member.Name, $"entry {index} gives the id {member.Id} to {member.Name}, although it belonged to {first}");
+            Require.That(first == member.Name, $"entry {index} gives the id {member.Id} to {member.Name}, although it belonged to {first}");
             _names[member.Id] = member.Name;
-            ClusterInvariants.Check(!_neverAdded.Contains(member.Name),
+            Require.That(!_neverAdded.Contains(member.Name),
                 $"entry {index} adds {member.Name}, although the caller was told that it was not added");
             bool isVoter = configuration.IsVoter(member.Id) && index > 0;
-            ClusterInvariants.Check(!isVoter || _world.Machine(member.Id) is not null || _world.InitialMembers.IsVoter(member.Id),
+            Require.That(!isVoter || _world.Machine(member.Id) is not null || _world.InitialMembers.IsVoter(member.Id),
                 $"entry {index} makes {member.Id} a voter, although it was never started");
         }
 
@@ -177,12 +178,12 @@ internal sealed class ConfigurationRules
 
     private void NoteCommitted(Configuration before, Configuration now)
     {
-        _invariants.Saw("learner promoted", now.Voters.Count(voter => before.IsLearner(voter.Id)));
+        _invariants.Coverage.Hit("learner promoted", now.Voters.Count(voter => before.IsLearner(voter.Id)));
         if (before.IsJoint && !now.IsJoint)
         {
-            _invariants.Saw("joint configuration left");
+            _invariants.Coverage.Hit("joint configuration left");
             bool isReplacement = before.VoterIds.Any(id => !before.OutgoingIds.Contains(id)) && before.OutgoingIds.Any(id => !before.KeepsVote(id));
-            _invariants.Saw("replacement finished", isReplacement ? 1 : 0);
+            _invariants.Coverage.Hit("replacement finished", isReplacement ? 1 : 0);
         }
     }
 
@@ -192,7 +193,7 @@ internal sealed class ConfigurationRules
         NodeId id = machine.Id;
         RaftNode core = machine.Replica!.Core;
         bool mayLead = now.Configuration.IsVoter(id) || now.Index > now.Commit || core.Log.TermAt(now.Commit) != now.Term;
-        ClusterInvariants.Check(mayLead,
+        Require.That(mayLead,
             $"{id} leads term {now.Term} without a vote, although entry {now.Commit} of that term is committed, as are the members of entry {now.Index}");
         if (before.Role != RaftRole.Leader || before.Term != now.Term)
         {
@@ -208,9 +209,9 @@ internal sealed class ConfigurationRules
 
         if (now.Index > before.Index)
         {
-            ClusterInvariants.Check(core.Log.TermAt(now.Commit) == now.Term,
+            Require.That(core.Log.TermAt(now.Commit) == now.Term,
                 $"{id} appends the configuration of entry {now.Index} with {now.Commit} committed, which is not of its term {now.Term}");
-            ClusterInvariants.Check(before.Index <= now.Commit,
+            Require.That(before.Index <= now.Commit,
                 $"{id} appends the configuration of entry {now.Index} while that of entry {before.Index} is not committed");
             CheckStep(id, now.Index, before.Configuration, now.Configuration);
         }
@@ -222,15 +223,15 @@ internal sealed class ConfigurationRules
         bool isStep = before.IsJoint
             ? !now.IsJoint && now.VoterIds.SequenceEqual(before.VoterIds)
             : now.IsJoint ? now.OutgoingIds.SequenceEqual(before.VoterIds) : now.VoterIds.SequenceEqual(before.VoterIds);
-        ClusterInvariants.Check(isStep, $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}, which is not a step of joint consensus");
-        ClusterInvariants.Check(now.NextId >= before.NextId, $"entry {index} at {id} lowers the next id from {before.NextId} to {now.NextId}");
+        Require.That(isStep, $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}, which is not a step of joint consensus");
+        Require.That(now.NextId >= before.NextId, $"entry {index} at {id} lowers the next id from {before.NextId} to {now.NextId}");
         foreach (Member member in now.Members)
         {
-            ClusterInvariants.Check(before.IsMember(member.Id) || member.Id >= before.NextId,
+            Require.That(before.IsMember(member.Id) || member.Id >= before.NextId,
                 $"{id} reuses the id {member.Id} in entry {index}, although the next one is {before.NextId}");
         }
 
-        ClusterInvariants.Check(DoQuorumsMeet(before, now),
+        Require.That(DoQuorumsMeet(before, now),
             $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}: each can decide without the other");
     }
 
@@ -271,7 +272,7 @@ internal sealed class ConfigurationRules
     }
 
     private static void CheckMajorities(Configuration configuration, Func<NodeId, bool> agrees, Func<string> broken)
-        => ClusterInvariants.Check(Decides(configuration, agrees),
+        => Require.That(Decides(configuration, agrees),
             $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
 
     // A machine that is down or has lost its disk cannot be asked. Its platter shows whether it had the entry, if it can be read.
@@ -296,7 +297,7 @@ internal sealed class ConfigurationRules
     private void CheckApplied(NodeId id, SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        ClusterInvariants.Check(
+        Require.That(
             IsOf(core.AppliedIndex, core.AppliedConfiguration, id),
             $"{id} has {Describe(core.AppliedConfiguration)} at index {core.AppliedIndex}, but {Describe(At(core.AppliedIndex))} was committed");
     }
@@ -325,9 +326,9 @@ internal sealed class ConfigurationRules
 
     private void NoteSituations(NodeId id, Seen before, Seen now)
     {
-        _invariants.Saw("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
-        _invariants.Saw("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
-        _invariants.Saw("leader removed itself", before.Role == RaftRole.Leader && now.Role != RaftRole.Leader && now.Configuration.WasRemoved(id) ? 1 : 0);
+        _invariants.Coverage.Hit("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
+        _invariants.Coverage.Hit("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
+        _invariants.Coverage.Hit("leader removed itself", before.Role == RaftRole.Leader && now.Role != RaftRole.Leader && now.Configuration.WasRemoved(id) ? 1 : 0);
         if (now.Index < before.Index)
         {
             _world.Trace.Tell($"{id} drops the members of entry {before.Index} and returns to those of entry {now.Index}");

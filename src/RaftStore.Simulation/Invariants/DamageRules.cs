@@ -2,9 +2,9 @@ using RaftStore.Node.Recovery;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Simulation.Disk;
-using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
@@ -33,7 +33,7 @@ internal sealed class DamageRules
             return;
         }
 
-        if (_world.Membership.DrawUp(_random) is { IsDamaged: false } machine)
+        if (_world.DrawUp(_random) is { IsDamaged: false } machine)
         {
             Try(machine);
         }
@@ -58,33 +58,33 @@ internal sealed class DamageRules
         catch (DataDirectoryException refusal)
         {
             bool isNamed = refusal.Path.StartsWith(SimulatedMachine.DataPath, StringComparison.Ordinal);
-            ClusterInvariants.Check(isNamed && refusal.Message.Contains(refusal.Path, StringComparison.Ordinal),
+            Require.That(isNamed && refusal.Message.Contains(refusal.Path, StringComparison.Ordinal),
                 $"{damage} is refused without naming a file: {refusal.Message}");
-            _world.Invariants.Saw($"damaged {damage.Region} refused");
+            _world.Coverage.Hit($"damaged {damage.Region} refused");
             return;
         }
 
         string which = $"{damage} on a copy of the disk of {machine.Id}";
-        ClusterInvariants.Check(found.Start.HardState == whole.Start.HardState,
+        Require.That(found.Start.HardState == whole.Start.HardState,
             $"{which}: startup finds {found.Start.HardState}, not {whole.Start.HardState}");
 
         // A tail that nobody was told of may be lost in part, together with some of the commit indexes in it.
         bool isSameState = found.StateHash == whole.StateHash || found.Start.Applied.Index < whole.Start.Applied.Index;
-        ClusterInvariants.Check(
+        Require.That(
             found.Start.Base == whole.Start.Base && isSameState,
                 $"{which}: startup begins after {found.Start.Base} with state {found.StateHash}, not after {whole.Start.Base} with {whole.StateHash}");
         long durable = machine.Replica!.Core.DurableIndex;
-        ClusterInvariants.Check(found.LastIndex >= durable,
+        Require.That(found.LastIndex >= durable,
             $"{which}: startup finds the log up to {found.LastIndex}, although {durable} was known to be durable");
         for (int place = 0; place < found.Start.Batches.Count; place++)
         {
             // Byte by byte, because a record may have the right checksum and still be damaged elsewhere.
             EntryBatch batch = found.Start.Batches[place];
             bool isSame = batch.Bytes.Span.SequenceEqual(whole.Start.Batches[place].Bytes.Span);
-            ClusterInvariants.Check(isSame, $"{which}: startup finds {batch} in place of {whole.Start.Batches[place]}");
+            Require.That(isSame, $"{which}: startup finds {batch} in place of {whole.Start.Batches[place]}");
         }
 
-        _world.Invariants.Saw($"damaged {damage.Region} repaired or harmless");
+        _world.Coverage.Hit($"damaged {damage.Region} repaired or harmless");
     }
 
     private static Found Recover(SimulatedDisk disk)

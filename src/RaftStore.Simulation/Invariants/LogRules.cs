@@ -1,7 +1,8 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -53,7 +54,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
             }
 
             bool isThere = firstIndex <= log.Last.Index && log[log.PositionOf(firstIndex)].Crc == committed.Batch.Crc;
-            ClusterInvariants.Check(isThere,
+            Require.That(isThere,
                 $"{machine.Id} leads term {core.Term} without {committed.Batch}, which was committed in term {committed.Term}; its log ends in {log.Last}");
         }
     }
@@ -80,7 +81,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
         else
         {
             Known there = _known[(batch.FirstIndex, batch.Term)];
-            ClusterInvariants.Check(there == here,
+            Require.That(there == here,
                 $"{id} holds {batch} with checksum {batch.Crc:x8} after {before}, but elsewhere it ended in {there.LastIndex} with checksum "
                 + $"{there.Crc:x8} after {there.Before}");
         }
@@ -96,7 +97,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
         {
             if (_committed.TryGetValue(batch.FirstIndex, out Committed? first))
             {
-                ClusterInvariants.Check(first.Batch.Crc == batch.Crc, $"{id} commits {batch}, but {first.Batch} was committed there");
+                Require.That(first.Batch.Crc == batch.Crc, $"{id} commits {batch}, but {first.Batch} was committed there");
                 break;
             }
 
@@ -135,7 +136,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
         // Entries covered by a snapshot have its term there, which is never lower. A replaced entry has a lower one.
         seen.Durable = durable;
         long onPlatter = invariants.TermOnPlatter(machine, durable.Index);
-        ClusterInvariants.Check(onPlatter >= durable.Term,
+        Require.That(onPlatter >= durable.Term,
             $"{machine.Id} considers {durable} durable, but its platter holds {(onPlatter < 0 ? "nothing" : $"term {onPlatter}")}");
         if (durable == core.LastEntry)
         {
@@ -153,7 +154,7 @@ internal sealed class LogRules(ClusterInvariants invariants, ConfigurationRules 
 
         if (end.Index > log.Base.Index && log.TermAt(end.Index) != end.Term)
         {
-            invariants.Saw("conflict truncated");
+            invariants.Coverage.Hit("conflict truncated");
             if (durableIndex < log.Last.Index)
             {
                 seen.IsTruncatedWhileWriting = true;

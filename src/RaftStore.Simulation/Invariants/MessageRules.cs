@@ -1,8 +1,8 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
-using RaftStore.Simulation.Faults;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -23,33 +23,33 @@ internal sealed class MessageRules(ClusterInvariants invariants)
                 break;
             case VoteResponse { VoteGranted: true } response:
                 Voted(sender, response.Term, response.To);
-                invariants.Saw("vote granted on a full disk", sender.Disk.IsFull ? 1 : 0);
+                invariants.Coverage.Hit("vote granted on a full disk", sender.Disk.IsFull ? 1 : 0);
                 Spoke(sender, response.Term);
                 NotForRemoved(sender, response.To);
                 break;
             case VoteResponse response:
                 NotForRemoved(sender, response.To);
                 Spoke(sender, response.Term);
-                invariants.Saw("vote denied");
+                invariants.Coverage.Hit("vote denied");
                 break;
             case PreVoteResponse { VoteGranted: true } response:
                 NotForRemoved(sender, response.To);
                 break;
             case PreVoteResponse { VoteGranted: false } response:
                 NotForRemoved(sender, response.To);
-                invariants.Saw("pre-vote refused");
+                invariants.Coverage.Hit("pre-vote refused");
                 break;
             case AppendEntriesResponse { Success: true } response:
                 // I9: no message claims more than is durable.
-                ClusterInvariants.Check(response.MatchIndex <= sender.Replica!.Core.DurableIndex,
+                Require.That(response.MatchIndex <= sender.Replica!.Core.DurableIndex,
                     $"{sender.Id} acknowledges {response.MatchIndex} with {sender.Replica.Core.DurableIndex} durable");
                 Spoke(sender, response.Term);
                 break;
             case AppendEntriesResponse:
-                invariants.Saw("append refused");
+                invariants.Coverage.Hit("append refused");
                 break;
             case InstallSnapshot { IsLast: true }:
-                invariants.Saw("snapshot sent");
+                invariants.Coverage.Hit("snapshot sent");
                 break;
         }
     }
@@ -59,7 +59,7 @@ internal sealed class MessageRules(ClusterInvariants invariants)
     {
         long term = machine.Replica!.Core.Term;
         long spoken = _termSpoken.GetValueOrDefault(machine.Id);
-        ClusterInvariants.Check(term >= spoken, $"{machine.Id} starts in term {term}, although it voted or acknowledged in term {spoken}");
+        Require.That(term >= spoken, $"{machine.Id} starts in term {term}, although it voted or acknowledged in term {spoken}");
         if (!machine.IsDamaged)
         {
             StartedWithVote(machine, invariants.HardStateOnPlatter(machine));
@@ -72,7 +72,7 @@ internal sealed class MessageRules(ClusterInvariants invariants)
     // A removed server disturbs nobody: a node that knows of the committed removal does not even answer it. An earlier answer may have been held back, so
     // the voter's applied index decides.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
-        => ClusterInvariants.Check(
+        => Require.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),
             $"{sender.Id} answers the campaign of {candidate}, although it applied the entry that removed {candidate}");
 
@@ -81,14 +81,14 @@ internal sealed class MessageRules(ClusterInvariants invariants)
     {
         if (_votes.TryGetValue((machine.Id, found.Term), out NodeId given))
         {
-            ClusterInvariants.Check(found.VotedFor == given,
+            Require.That(found.VotedFor == given,
                 $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, although it voted for {given}");
         }
         else
         {
-            bool wasAsked = found.VotedFor.IsNone || found.VotedFor == machine.Id || Intruder.IsStranger(found.VotedFor)
+            bool wasAsked = found.VotedFor.IsNone || found.VotedFor == machine.Id || found.VotedFor.Value >= World.FirstForeignId
                 || HasVoted(found.VotedFor, found.Term, found.VotedFor);
-            ClusterInvariants.Check(wasAsked, $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, who never asked for it");
+            Require.That(wasAsked, $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, who never asked for it");
         }
     }
 
@@ -99,7 +99,7 @@ internal sealed class MessageRules(ClusterInvariants invariants)
         if (!_votes.TryAdd((voter, term), candidate))
         {
             NodeId first = _votes[(voter, term)];
-            ClusterInvariants.Check(first == candidate, $"{voter} votes for {candidate} in term {term}, after voting for {first}");
+            Require.That(first == candidate, $"{voter} votes for {candidate} in term {term}, after voting for {first}");
             return;
         }
 
@@ -109,7 +109,7 @@ internal sealed class MessageRules(ClusterInvariants invariants)
         }
 
         HardState durable = invariants.HardStateOnPlatter(machine);
-        ClusterInvariants.Check(
+        Require.That(
             durable.Term > term || (durable.Term == term && durable.VotedFor == candidate),
             $"{voter} votes for {candidate} in term {term}, but its platter holds a vote for {durable.VotedFor} in term {durable.Term}");
     }

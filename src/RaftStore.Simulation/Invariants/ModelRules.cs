@@ -5,8 +5,9 @@ using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Model;
-using RaftStore.Simulation.Workload;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -35,7 +36,7 @@ internal sealed class ModelRules(ClusterInvariants invariants)
     /// <summary>Called once for each committed batch, in order.</summary>
     public void Commit(EntryBatch batch)
     {
-        ClusterInvariants.Check(batch.FirstIndex == Index + 1, $"{batch} is committed, but the model has entries up to {Index}");
+        Require.That(batch.FirstIndex == Index + 1, $"{batch} is committed, but the model has entries up to {Index}");
         foreach (Entry entry in batch)
         {
             ModelAnswer answer = entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? Apply(entry, batch.ClusterTimeMs) : default;
@@ -57,21 +58,21 @@ internal sealed class ModelRules(ClusterInvariants invariants)
             return;
         }
 
-        ClusterInvariants.Check(view.Revision == Keys.Revision, $"{id} is at revision {view.Revision} after entry {Index}, but the model at {Keys.Revision}");
+        Require.That(view.Revision == Keys.Revision, $"{id} is at revision {view.Revision} after entry {Index}, but the model at {Keys.Revision}");
         LeasesView leases = view.Table<LeasesView>();
         int count = 0;
         foreach (KvLease lease in leases.All)
         {
             long? endMs = _store.Leases.GetValueOrDefault(lease.Id)?.EndMs;
-            ClusterInvariants.Check(leases.EndOf(lease) == endMs, $"{id} ends lease {lease.Id} at {leases.EndOf(lease)} ms, but the model at {endMs ?? 0}");
+            Require.That(leases.EndOf(lease) == endMs, $"{id} ends lease {lease.Id} at {leases.EndOf(lease)} ms, but the model at {endMs ?? 0}");
             count++;
         }
 
-        ClusterInvariants.Check(count == _store.Leases.Count, $"{id} has {count} leases after entry {Index}, but the model has {_store.Leases.Count}");
-        IEnumerable<(long, long)> claims = view.Table<LocksView>().All(Coordination.Lock).Select(claim => (claim.Lease, claim.Token));
-        ClusterInvariants.Check(claims.SequenceEqual(_store.Claims),
+        Require.That(count == _store.Leases.Count, $"{id} has {count} leases after entry {Index}, but the model has {_store.Leases.Count}");
+        IEnumerable<(long, long)> claims = view.Table<LocksView>().All(ModelStore.LockName).Select(claim => (claim.Lease, claim.Token));
+        Require.That(claims.SequenceEqual(_store.Claims),
             $"{id} has the claims [{string.Join(", ", claims)}] after entry {Index}, but the model has [{string.Join(", ", _store.Claims)}]");
-        invariants.Saw("state compared with the model");
+        invariants.Coverage.Hit("state compared with the model");
     }
 
     /// <summary>Keeps an answer for <see cref="CheckAnswers"/>. If the leader died as it answered, the model may not have the entry yet.</summary>
@@ -88,11 +89,11 @@ internal sealed class ModelRules(ClusterInvariants invariants)
         foreach ((SimulatedRequest request, long after, ModelAnswer answer) in _answers)
         {
             uint crc = Crc32C.Compute(request.Command);
-            ClusterInvariants.Check(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Answer == answer) > 0,
+            Require.That(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Answer == answer) > 0,
                 $"'{request.Value}', sent after entry {after}, got an answer that the model never gave: {answer}");
         }
 
-        invariants.Saw("answer compared with the model", _answers.Count);
+        invariants.Coverage.Hit("answer compared with the model", _answers.Count);
     }
 
     private ModelAnswer Apply(Entry entry, long timeMs)

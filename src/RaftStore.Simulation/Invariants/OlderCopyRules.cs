@@ -6,8 +6,9 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage;
 using RaftStore.Storage.Wal;
 
@@ -78,14 +79,14 @@ internal sealed class OlderCopyRules(World world)
             }
 
             string? error = shadow.Replica.Receive(heartbeat.From, PeerChannel.Control, frame);
-            ClusterInvariants.Check(error is null, $"{machine.Id} on an older copy of its disk refuses a frame of {heartbeat.From}: {error}");
+            Require.That(error is null, $"{machine.Id} on an older copy of its disk refuses a frame of {heartbeat.From}: {error}");
             shadow.Replica.RunOnce(atMs);
         }
         catch (LostEntriesException)
         {
-            ClusterInvariants.Check(shadow.FramesSent == 0 || !isKnown,
+            Require.That(shadow.FramesSent == 0 || !isKnown,
                 $"{which}, sent {shadow.FramesSent} frames before it noticed that {heartbeat.From} remembers entry {heartbeat.LeaderCommit}");
-            world.Invariants.Saw("older copy of a disk noticed");
+            world.Coverage.Hit("older copy of a disk noticed");
             return;
         }
 

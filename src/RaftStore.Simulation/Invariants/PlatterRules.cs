@@ -2,8 +2,9 @@ using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
@@ -75,7 +76,7 @@ internal sealed class PlatterRules
         bool isSafe = ConfigurationRules.Decides(committed, Holds) || _world.Machines.Any(machine => !machine.Id.IsNone
             && _configurations.LastOf(machine.Id) is (long last, { } configuration) && last > committedIndex
                 && ConfigurationRules.Decides(configuration, Holds));
-        ClusterInvariants.Check(isSafe,
+        Require.That(isSafe,
             $"{what}, but out of {ConfigurationRules.Describe(committed)} only the platters of "
             + $"{string.Join(',', holders.Where(one => one.Value).Select(one => one.Key))} hold entry {index}");
     }
@@ -92,7 +93,7 @@ internal sealed class PlatterRules
         RecoveredLog onPlatter = Inspect(machine);
         RaftNode core = machine.Replica!.Core;
         EntryId last = LastOf(onPlatter);
-        ClusterInvariants.Check(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its platter's ends in {last}");
+        Require.That(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its platter's ends in {last}");
     }
 
     /// <summary>A machine has taken a snapshot: checks the members in it.</summary>
@@ -159,7 +160,7 @@ internal sealed class PlatterRules
         try
         {
             reader.Look(machine.Disk);
-            ClusterInvariants.Check(machine.Disk.Platter.FileExists($"{SimulatedMachine.DataPath}/identity.json"),
+            Require.That(machine.Disk.Platter.FileExists($"{SimulatedMachine.DataPath}/identity.json"),
                 $"the platter of {machine.Id} does not name its node");
             return reader.Log;
         }

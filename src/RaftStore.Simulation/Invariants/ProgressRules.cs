@@ -1,7 +1,8 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Replication;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -33,9 +34,9 @@ internal sealed class ProgressRules
         long durable = core.DurableIndex;
         if (durable < seen.Durable)
         {
-            ClusterInvariants.Check(core.Truncations > seen.Truncations,
+            Require.That(core.Truncations > seen.Truncations,
                 $"{id} goes back from durable index {seen.Durable} to {durable}, but nothing was removed from its log");
-            ClusterInvariants.Check(durable >= Math.Min(seen.Durable, seen.Commit),
+            Require.That(durable >= Math.Min(seen.Durable, seen.Commit),
                 $"{id} goes back from durable index {seen.Durable} to {durable}, although it knew {seen.Commit} to be committed");
         }
 
@@ -51,11 +52,11 @@ internal sealed class ProgressRules
         for (int place = 0; place < followers.Length; place++)
         {
             Progress follower = followers[place];
-            ClusterInvariants.Check(follower.MatchIndex <= core.LastEntry.Index,
+            Require.That(follower.MatchIndex <= core.LastEntry.Index,
                 $"{id} considers {follower.MatchIndex} durable on {follower.Id}, but its own log ends in {core.LastEntry}");
             isSameList = isSameList && seen.Matches[place].Id == follower.Id;
             long before = isSameList ? seen.Matches[place].Index : isSameTerm ? seen.MatchOf(follower.Id) : 0;
-            ClusterInvariants.Check(follower.MatchIndex >= before,
+            Require.That(follower.MatchIndex >= before,
                 $"{id} lowers the match index of {follower.Id} from {before} to {follower.MatchIndex} in term {core.Term}");
         }
 

@@ -3,7 +3,8 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -29,7 +30,7 @@ internal sealed class ReadRules
         {
             case ReadIndexRequest request:
                 // A late answer to one question must not be mistaken for the answer to another.
-                ClusterInvariants.Check(_ids.Add((request.From, request.Id.Value)),
+                Require.That(_ids.Add((request.From, request.Id.Value)),
                     $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before");
                 _asked.Add((request.From, request.Id.Value), new Asked(_messages, _committed));
                 break;
@@ -48,13 +49,13 @@ internal sealed class ReadRules
 
     private void Check(SimulatedMachine leader, ReadIndexResponse response, Asked asked)
     {
-        ClusterInvariants.Check(
+        Require.That(
             response.Index >= asked.Committed,
             $"{leader.Id} answers a read of {response.To} with index {response.Index}, although {asked.Committed} was committed when it was asked");
         Configuration configuration = leader.Replica!.Core.Configuration;
         bool isConfirmed = HasMajority(configuration.VoterIds, response, asked.Message)
             && (!configuration.IsJoint || HasMajority(configuration.OutgoingIds, response, asked.Message));
-        ClusterInvariants.Check(isConfirmed,
+        Require.That(isConfirmed,
             $"{leader.Id} answers a read of {response.To} in term {response.Term} before a majority has confirmed it after the read began");
     }
 

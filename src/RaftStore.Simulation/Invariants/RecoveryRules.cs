@@ -1,8 +1,9 @@
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage;
 using RaftStore.Storage.Wal;
 
@@ -39,13 +40,13 @@ internal sealed class RecoveryRules(World world)
         for (int cuts = 0; !TryRecover(lost, disk, plan, isCut: cuts < MaxCuts); cuts++)
         {
             disk.PowerCut();
-            world.Invariants.Saw("power cut during a recovery");
+            world.Coverage.Hit("power cut during a recovery");
             CheckOldOrNew(lost, disk.CopyOfPlatter(), plan);
         }
 
         CheckNew(lost, disk, plan);
         CheckAside(lost, disk, plan);
-        world.Invariants.Saw("new cluster recovered");
+        world.Coverage.Hit("new cluster recovered");
     }
 
     // The steps of "raftstore recover", repeated after each cut. False if the power was cut.
@@ -57,7 +58,7 @@ internal sealed class RecoveryRules(World world)
             using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
             if (directory.Identity!.Cluster == plan.Cluster)
             {
-                world.Invariants.Saw("directory exchange finished after a power cut");
+                world.Coverage.Hit("directory exchange finished after a power cut");
             }
             else
             {
@@ -96,7 +97,7 @@ internal sealed class RecoveryRules(World world)
     private static void CheckOld(SimulatedMachine lost, QuorumLossRecovery state)
     {
         (long revision, string hash) = (state.Store.Current.Revision, state.Store.Current.Hash);
-        ClusterInvariants.Check(
+        Require.That(
             revision == lost.Replica!.View!.Revision && hash == lost.Replica.View.Hash,
             $"the disk of {lost.Id} holds revision {revision} with hash {hash}, but its node showed {lost.Replica.View.Revision} with "
                 + $"{lost.Replica.View.Hash}");
@@ -105,13 +106,13 @@ internal sealed class RecoveryRules(World world)
     private static void CheckNew(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
     {
         using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
-        ClusterInvariants.Check(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
+        Require.That(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
             $"{lost.Id} was recovered, but its directory belongs to {directory.Identity}");
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, SimulatedMachine.Wal, nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
         long revision = lost.Replica!.View!.Revision + RaiseBy;
         long found = recovered.Start.Store.Current.Revision;
-        ClusterInvariants.Check(found == revision, $"{lost.Id} was recovered at revision {found}, not at {revision}");
+        Require.That(found == revision, $"{lost.Id} was recovered at revision {found}, not at {revision}");
     }
 
     // The old contents are kept, in a normal data directory.

@@ -1,7 +1,8 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
@@ -43,7 +44,7 @@ internal sealed class ResendRules(World world, ClusterInvariants invariants)
 
             // A chunk that has arrived is repeated until its sender knows.
             bool hasArrived = follower.Core.CommitIndex >= chunk.Snapshot.LastIncluded.Index;
-            ClusterInvariants.Check(
+            Require.That(
                 follower.Core.CommitIndex < baseIndex || hasArrived,
                 $"{chunk.From} sends {chunk.To} a snapshot, although its log on disk begins after {baseIndex} and {chunk.To} has committed "
                     + $"{follower.Core.CommitIndex}");
@@ -65,10 +66,10 @@ internal sealed class ResendRules(World world, ClusterInvariants invariants)
             {
                 bool isOrdered = world.Network.Faults.IsOrdered;
                 bool mayBeLost = !isOrdered || before.Dropped != dropped || TroubledUs(way) >= before.AtUs - MaxRoundTripUs;
-                ClusterInvariants.Check(mayBeLost,
+                Require.That(mayBeLost,
                     $"{append.From} sends {batch} to {append.To} again after {(world.Events.NowUs - before.AtUs) / 1000} ms, although nothing was lost "
                     + $"between them");
-                invariants.Saw("entry sent again after a loss", isOrdered ? 1 : 0);
+                invariants.Coverage.Hit("entry sent again after a loss", isOrdered ? 1 : 0);
             }
 
             sendings.Last[batch.FirstIndex] = (world.Events.NowUs, dropped);

@@ -3,8 +3,9 @@ using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
@@ -29,14 +30,14 @@ internal static class RestoreRules
         {
             plan.Write(disk, Place, load(), term);
             disk.CutPowerAfter(-1);
-            ClusterInvariants.Check(RevisionIn(disk) == revision, $"a backup was restored to revision {RevisionIn(disk)}, not to {revision}");
-            world.Invariants.Saw("backup restored");
+            Require.That(RevisionIn(disk) == revision, $"a backup was restored to revision {RevisionIn(disk)}, not to {revision}");
+            world.Coverage.Hit("backup restored");
         }
         catch (SimulatedPowerCutException)
         {
             disk.PowerCut();
             CheckUnfinished(disk, revision);
-            world.Invariants.Saw("power cut during a restore");
+            world.Coverage.Hit("power cut during a restore");
         }
     }
 
@@ -45,7 +46,7 @@ internal static class RestoreRules
     {
         try
         {
-            ClusterInvariants.Check(RevisionIn(disk) is var left && (left is null || left == revision),
+            Require.That(RevisionIn(disk) is var left && (left is null || left == revision),
                 $"a restore to revision {revision} met a power cut, but what it left has revision {RevisionIn(disk)}");
         }
         catch (DataDirectoryException)

@@ -1,7 +1,7 @@
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Membership;
 

@@ -1,8 +1,9 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
 
 namespace RaftStore.Simulation.Membership;
 
@@ -13,11 +14,15 @@ internal sealed class HurriedOperator
     private const int AsksOneIn = 3;
 
     private readonly World _world;
+    private readonly MembershipWorks _membership;
+    private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    public HurriedOperator(World world)
+    public HurriedOperator(World world, MembershipWorks membership, ClusterInvariants invariants)
     {
         _world = world;
+        _membership = membership;
+        _invariants = invariants;
         _random = new RandomStream(world.Seed, "hurried operator");
     }
 
@@ -32,9 +37,9 @@ internal sealed class HurriedOperator
 
         MembershipResult result = core.ChangeMembership(Draw(core.Configuration));
         _world.Trace.Note((long)result.Status);
-        _world.Invariants.Saw("change refused before the term's no-op", result.Status == MembershipStatus.TermNotCommitted ? 1 : 0);
-        _world.Invariants.Saw("second change refused during another", result.Status == MembershipStatus.ChangePending ? 1 : 0);
-        _world.Invariants.AfterPump(machine);
+        _world.Coverage.Hit("change refused before the term's no-op", result.Status == MembershipStatus.TermNotCommitted ? 1 : 0);
+        _world.Coverage.Hit("second change refused during another", result.Status == MembershipStatus.ChangePending ? 1 : 0);
+        _invariants.AfterPump(machine);
         machine.PlanPump(0);
     }
 
@@ -42,7 +47,7 @@ internal sealed class HurriedOperator
     private MembershipChange Draw(Configuration members)
     {
         Member any = members.Members[_random.Below(members.Members.Length)];
-        return _random.OneIn(2) && _world.Atlas.CanRemove(any.Id) && !_world.Membership.IsMourning
+        return _random.OneIn(2) && _membership.Budget.CanRemove(any.Id) && !_membership.IsMourning
             ? new RemoveMember(any.Id, Force: false)
             : new UpdateMember(any.Id, null, $"http://hurry-{_random.Below(100)}", null);
     }

@@ -1,8 +1,10 @@
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Membership;
@@ -17,15 +19,19 @@ internal sealed class Joiner
     private const int ForgetOneIn = 4;
 
     private readonly World _world;
+    private readonly MembershipWorks _membership;
+    private readonly ClusterInvariants _invariants;
     private readonly SimulatedMachine _machine;
     private readonly RandomStream _random;
     private readonly bool _promotesItself;
     private readonly Func<RandomStream, SimulatedMachine?> _drawAsked;
     private NodeId _replaces;
 
-    public Joiner(World world, SimulatedMachine machine, bool promotesItself, NodeId replaces, Func<RandomStream, SimulatedMachine?> drawAsked)
+    public Joiner(World world, MembershipWorks membership, ClusterInvariants invariants, SimulatedMachine machine, bool promotesItself, NodeId replaces, Func<RandomStream, SimulatedMachine?> drawAsked)
     {
         _world = world;
+        _membership = membership;
+        _invariants = invariants;
         _machine = machine;
         _random = new RandomStream(world.Seed, $"joiner {machine.Number}");
         _promotesItself = promotesItself;
@@ -60,21 +66,21 @@ internal sealed class Joiner
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
             ? new UpdateMember(present.Id, _machine.Address, null, instance)
             : new AddLearner(_machine.Name, _machine.Address, string.Empty, _promotesItself, _replaces, instance);
-        _world.Membership.Run(Errand.Change(asked, change, TimeoutMs, outcome => Answered(change, outcome)));
+        _membership.Run(Errand.Change(asked, change, TimeoutMs, outcome => Answered(change, outcome)));
     }
 
     private void Answered(MembershipChange change, AdminOutcome outcome)
     {
-        _world.Invariants.Told(change, outcome);
+        _invariants.Told(change, outcome);
         _world.Trace.Tell($"{_machine.Name} asks to join: {PlainWords.Of(outcome.Result)}{(outcome.Member.IsNone ? "" : $", member {outcome.Member}")}");
         switch (outcome.Result)
         {
             case AdminResult.NameOrAddressTaken when IsLost(outcome.Member):
             case AdminResult.ClaimedByAnother when IsLost(outcome.Member) || _world.Machine(outcome.Member) is null:
                 // The cluster has a member of this name whose disk is gone, or which a lost machine had added: an operator removes it.
-                _world.Invariants.Saw("wiped node refused");
+                _world.Coverage.Hit("wiped node refused");
                 _replaces = outcome.Result == AdminResult.NameOrAddressTaken ? outcome.Member : NodeId.None;
-                _world.Membership.Bury(outcome.Member, isLearner: outcome.Result == AdminResult.ClaimedByAnother);
+                _membership.Bury(outcome.Member, isLearner: outcome.Result == AdminResult.ClaimedByAnother);
                 break;
             case AdminResult.NoSuchMember:
                 _replaces = NodeId.None;

@@ -2,8 +2,9 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Membership;
 
@@ -17,6 +18,7 @@ internal sealed class MembershipWorks
     private const long LingerUs = 3_000_000;
 
     private readonly World _world;
+    private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
     private readonly List<Errand> _errands = [];
     private readonly List<Joiner> _joiners = [];
@@ -25,16 +27,21 @@ internal sealed class MembershipWorks
     private long _votersQuietFromUs = -1;
     private long _wipedUs = -LingerUs;
 
-    public MembershipWorks(World world)
+    public MembershipWorks(World world, ClusterInvariants invariants)
     {
         _world = world;
+        _invariants = invariants;
         _random = new RandomStream(world.Seed, "membership");
-        _hurried = new HurriedOperator(world);
+        Budget = new Atlas(world, this, invariants);
+        _hurried = new HurriedOperator(world, this, invariants);
         for (int i = 0; i < Operators; i++)
         {
-            _operators.Add(new Operator(world, i));
+            _operators.Add(new Operator(world, this, invariants, i));
         }
     }
+
+    /// <summary>Decides what may be broken without breaking the cluster permanently.</summary>
+    public Atlas Budget { get; }
 
     /// <summary>True while a request may still remove or add voters.</summary>
     public bool IsChangingVoters => _world.Events.NowUs < _votersQuietFromUs || _errands.Any(errand => errand.ChangesVoters);
@@ -54,20 +61,13 @@ internal sealed class MembershipWorks
         }
     }
 
-    /// <summary>A running machine; null if there is none.</summary>
-    public SimulatedMachine? DrawUp(RandomStream random)
-    {
-        List<SimulatedMachine> up = [.. _world.Machines.Where(machine => machine.IsUp)];
-        return up.Count == 0 ? null : up[random.Below(up.Count)];
-    }
-
     /// <summary>Records that an errand has started.</summary>
     public void Run(Errand errand) => _errands.Add(errand);
 
     /// <summary>A machine with an empty disk asks to join, through one machine at a time: the drawn ones, or any that is running.</summary>
     public void Join(SimulatedMachine machine, bool promotesItself, NodeId replaces, Func<RandomStream, SimulatedMachine?>? drawAsked = null)
     {
-        Joiner joiner = new(_world, machine, promotesItself, replaces, drawAsked ?? DrawUp);
+        Joiner joiner = new(_world, this, _invariants, machine, promotesItself, replaces, drawAsked ?? _world.DrawUp);
         _joiners.Add(joiner);
         joiner.Begin();
     }
@@ -75,7 +75,7 @@ internal sealed class MembershipWorks
     /// <summary>That member's machine has lost its disk. A learner must be removed; a voter is replaced by the machine that comes next.</summary>
     public void Bury(NodeId member, bool isLearner)
     {
-        if (isLearner && DrawUp(_random) is { } asked)
+        if (isLearner && _world.DrawUp(_random) is { } asked)
         {
             Run(Errand.Change(asked, new RemoveMember(member, Force: false), timeoutMs: 3_000, _ => { }));
         }
@@ -136,12 +136,12 @@ internal sealed class MembershipWorks
     {
         IReadOnlyList<SimulatedMachine> present = _world.Present;
         SimulatedMachine victim = present[_random.Below(present.Count)];
-        if (IsChangingVoters || !_world.Atlas.CanLose([victim]))
+        if (IsChangingVoters || !Budget.CanLose([victim]))
         {
             return;
         }
 
-        _world.Invariants.Saw("disk wiped");
+        _world.Coverage.Hit("disk wiped");
         LoseDisk(victim);
     }
 
@@ -187,9 +187,9 @@ internal sealed class MembershipWorks
             }
 
             BootstrapAction action = empty.Next().Action;
-            ClusterInvariants.Check(action == BootstrapAction.Stop,
+            Require.That(action == BootstrapAction.Stop,
                 $"{name} has lost its disk, meets {other.Name} of a formed cluster, and chooses {action}");
-            _world.Invariants.Saw("wiped founder refused");
+            _world.Coverage.Hit("wiped founder refused");
         }
     }
 }

@@ -1,8 +1,10 @@
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.World;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Membership;
 
@@ -14,11 +16,15 @@ internal sealed class Operator
     private const long MaxTimeoutMs = 6_000;
 
     private readonly World _world;
+    private readonly MembershipWorks _membership;
+    private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    public Operator(World world, int number)
+    public Operator(World world, MembershipWorks membership, ClusterInvariants invariants, int number)
     {
         _world = world;
+        _membership = membership;
+        _invariants = invariants;
         _random = new RandomStream(world.Seed, $"operator {number}");
     }
 
@@ -30,7 +36,7 @@ internal sealed class Operator
             return;
         }
 
-        if (_world.Membership.DrawUp(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
+        if (_world.DrawUp(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
         {
             Begin();
         }
@@ -51,7 +57,7 @@ internal sealed class Operator
         if (members.Members.Length < MaxMembers && _world.Machines.Count < MaxMachines)
         {
             NodeId replaces = _random.OneIn(3) ? members.VoterIds[_random.Below(members.VoterIds.Length)] : NodeId.None;
-            _world.Membership.Join(_world.AddMachine(), promotesItself: !_random.OneIn(4), replaces);
+            _membership.Join(_world.AddMachine(), promotesItself: !_random.OneIn(4), replaces);
         }
 
         return false;
@@ -68,7 +74,7 @@ internal sealed class Operator
     private bool TryPromote(SimulatedMachine asked, Configuration members)
     {
         // A promotion succeeds only if enough voters answer. After one is lost, a leader may still count it for a while.
-        return !members.Learners.IsEmpty && !_world.Membership.IsMourning
+        return !members.Learners.IsEmpty && !_membership.IsMourning
             && Change(asked, new PromoteLearner(members.Learners[_random.Below(members.Learners.Length)].Id));
     }
 
@@ -77,7 +83,7 @@ internal sealed class Operator
         NodeId leader = asked.Replica!.Status.Leader;
         NodeId id = members.IsMember(leader) && _random.OneIn(3) ? leader : Any(members).Id;
         bool isShrinking = members.IsVoter(id) && members.VoterIds.Length <= 3 && !_random.OneIn(4);
-        if (isShrinking || !_world.Atlas.CanRemove(id) || _world.Membership.IsMourning)
+        if (isShrinking || !_membership.Budget.CanRemove(id) || _membership.IsMourning)
         {
             return false;
         }
@@ -88,12 +94,12 @@ internal sealed class Operator
 
     private bool Change(SimulatedMachine asked, MembershipChange change)
     {
-        _world.Membership.Run(Errand.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
+        _membership.Run(Errand.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
         {
             _world.Trace.Tell($"an operator asks {asked.Id} to {InWords(change)}: {PlainWords.Of(outcome.Result)}");
-            _world.Invariants.Saw($"operator was told {outcome.Result}");
-            _world.Invariants.Told(change, outcome);
-            _world.Invariants.Saw("learner lagged and was not promoted", outcome.Result == AdminResult.NotCaughtUp ? 1 : 0);
+            _world.Coverage.Hit($"operator was told {outcome.Result}");
+            _invariants.Told(change, outcome);
+            _world.Coverage.Hit("learner lagged and was not promoted", outcome.Result == AdminResult.NotCaughtUp ? 1 : 0);
             Begin();
         }));
         return true;
@@ -103,14 +109,14 @@ internal sealed class Operator
     private bool Transfer(SimulatedMachine asked, Configuration members)
     {
         NodeId target = _random.OneIn(4) ? NodeId.None : Any(members).Id;
-        _world.Membership.Run(Errand.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
+        _membership.Run(Errand.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
         {
             _world.Trace.Tell(
                 $"an operator asks {asked.Id} to make {(target.IsNone ? "another machine" : target)} lead: "
                 + $"{PlainWords.Of(outcome.Result)}{(outcome.Result == AdminResult.Done ? $", {outcome.Member}" : "")}");
-            _world.Invariants.Saw("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
-            _world.Invariants.Saw("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
-            _world.Invariants.Saw("transfer refused", outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0);
+            _world.Coverage.Hit("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
+            _world.Coverage.Hit("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
+            _world.Coverage.Hit("transfer refused", outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0);
             Begin();
         }));
         return true;

@@ -3,6 +3,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
 using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Model;
 
@@ -17,6 +18,9 @@ internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingle
 /// workload sends, and no limits: a run reaches none.</summary>
 internal sealed class ModelStore(ClusterInvariants invariants)
 {
+    /// <summary>The only lock.</summary>
+    public const string LockName = "job";
+
     private readonly Dictionary<string, ModelAnswer> _remembered = [];
     private long _nextLease;
     private long _expiryTerm;
@@ -115,13 +119,13 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         {
             if (CommandLayout.TryRead(operation.Span, out PutCommand put) && RefusalOf(put) is { } refusal)
             {
-                invariants.Saw("transaction refused as a whole");
+                invariants.Coverage.Hit("transaction refused as a whole");
                 return Answer(refusal);
             }
         }
 
         operations.ForEach(operation => Apply(operation.Span));
-        invariants.Saw(holds ? "transaction took its first branch" : "transaction took its second branch");
+        invariants.Coverage.Hit(holds ? "transaction took its first branch" : "transaction took its second branch");
         return Answer(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
     }
 
@@ -159,7 +163,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         if (Claims is [(long next, 0), ..])
         {
             Claims[0] = (next, Keys.TakeRevision());
-            invariants.Saw("lock passed to the next in its queue");
+            invariants.Coverage.Hit("lock passed to the next in its queue");
         }
 
         return Answer(Leases.Remove(id) ? KvStatus.Done : KvStatus.LeaseNotFound);

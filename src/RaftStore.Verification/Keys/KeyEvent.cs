@@ -1,3 +1,5 @@
+using RaftStore.Verification.Operations;
+
 namespace RaftStore.Verification.Keys;
 
 /// <summary>What an operation proves about its key at the moment it takes effect.</summary>

@@ -1,3 +1,5 @@
+using RaftStore.Verification.Operations;
+
 namespace RaftStore.Verification.Keys;
 
 /// <summary>Converts operations into what they prove about one key.</summary>

@@ -1,3 +1,5 @@
+using RaftStore.Verification.Operations;
+
 namespace RaftStore.Verification.Keys;
 
 /// <summary>What is known about one key before any search: who wrote which value, at which revision, and who saw it.</summary>

@@ -1,3 +1,5 @@
+using RaftStore.Verification.Operations;
+
 namespace RaftStore.Verification.Keys;
 
 /// <summary>An observation of a value.</summary>

@@ -1,4 +1,5 @@
 using RaftStore.Verification.Keys;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Search;
 

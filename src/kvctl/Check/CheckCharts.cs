@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 using RaftStore.Verification.Pages;
 
 namespace RaftStore.Kvctl.Check;

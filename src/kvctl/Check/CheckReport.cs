@@ -3,6 +3,7 @@ using System.Text;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
 using RaftStore.Verification.Coordination;
+using RaftStore.Verification.Operations;
 using RaftStore.Verification.Pages;
 
 namespace RaftStore.Kvctl.Check;

@@ -5,6 +5,7 @@ using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 using Operation = RaftStore.Verification.Operation;
 
 namespace RaftStore.Kvctl.Check;

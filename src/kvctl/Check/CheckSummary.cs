@@ -1,4 +1,5 @@
 using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 

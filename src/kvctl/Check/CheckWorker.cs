@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 

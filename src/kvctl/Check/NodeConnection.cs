@@ -5,7 +5,7 @@ using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Text;
 using System.Text.Json;
-using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 

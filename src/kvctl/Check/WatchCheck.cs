@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using RaftStore.Client;
-using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 using Operation = RaftStore.Verification.Operation;
 
 namespace RaftStore.Kvctl.Check;

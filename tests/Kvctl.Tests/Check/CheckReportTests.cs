@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Xml.Linq;
 using RaftStore.Kvctl.Check;
 using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Tests.Check;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Kvctl.Check;
-using RaftStore.Verification;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Tests.Check;
 

@@ -1,5 +1,5 @@
 using RaftStore.Simulation.Disk;
-using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tests.Disk;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using RaftStore.Simulation.Faults;
-using RaftStore.Simulation.Founding;
+using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 
 namespace RaftStore.Simulation.Tests.Founding;

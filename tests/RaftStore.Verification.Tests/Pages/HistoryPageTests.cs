@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
+using RaftStore.Verification.Operations;
 using RaftStore.Verification.Pages;
 using RaftStore.Verification.Tests.Support;
 using static RaftStore.Verification.Tests.Support.Histories;

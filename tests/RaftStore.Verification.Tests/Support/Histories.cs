@@ -1,3 +1,5 @@
+using RaftStore.Verification.Operations;
+
 namespace RaftStore.Verification.Tests.Support;
 
 /// <summary>Short ways to write operations. The client's number comes first, then the key, then the times.</summary>

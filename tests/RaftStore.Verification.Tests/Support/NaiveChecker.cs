@@ -1,3 +1,5 @@
+using RaftStore.Verification.Operations;
+
 namespace RaftStore.Verification.Tests.Support;
 
 /// <summary>Implements the definition by brute force: every order, every outcome of unknown writes, and every possible revision of them, against a small

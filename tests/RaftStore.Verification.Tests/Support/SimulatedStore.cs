@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Tests.Support;
 

@@ -1,0 +1,88 @@
+using System.Text;
+using RaftStore.Kv;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Verification;
+using RaftStore.Verification.Operations;
+
+namespace RaftStore.Simulation.Clients;
+
+/// <summary>I11: records every client request and its outcome, to search for a single order that explains all answers. Requests with an unknown outcome may
+/// have taken effect or not.</summary>
+internal sealed class ClientHistory(World world)
+{
+    /// <summary>The prefix of all keys; nothing else starts with it.</summary>
+    private const string FirstKey = "key";
+    private const string EndOfKeys = "kez";
+
+    /// <summary>No limit depends on the machine's speed, so that the seed alone decides the verdict.</summary>
+    private static readonly CheckOptions Options = new() { MaxSteps = 20_000_000, Time = Timeout.InfiniteTimeSpan, UnitsPerSecond = 1_000_000 };
+
+    private readonly List<Operation> _operations = [];
+    private long _clock;
+
+    /// <summary>The virtual time in microseconds, slightly later at each call, so that the order of events stays visible.</summary>
+    public long Now() => _clock = Math.Max(_clock + 1, world.Events.NowUs);
+
+    /// <summary>Records that a read was answered.</summary>
+    /// <param name="atRevision">The revision that was read; -1 for the newest.</param>
+    /// <param name="newest">The newest revision when it was answered; -1 if the node need not have had it.</param>
+    public void Read(int client, long sentAt, string key, KvItem? item, long atRevision, long newest) => _operations.Add(new Operation
+    {
+        Client = client,
+        Kind = OperationKind.Get,
+        Key = key,
+        InvokedAt = sentAt,
+        AnsweredAt = Now(),
+        Outcome = OperationOutcome.Ok,
+        Value = item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null,
+        ModRevision = item?.ModRevision ?? 0,
+        Revision = newest,
+        AtRevision = atRevision,
+    });
+
+    /// <summary>Records that a write was answered: it was done, its condition failed, or there was nothing to delete.</summary>
+    public void Written(int client, long sentAt, SimulatedRequest request, KvResult result)
+    {
+        bool isDone = result.Status == KvStatus.Done;
+        _operations.Add(Begun(client, sentAt, request) with
+        {
+            AnsweredAt = Now(),
+            Outcome = OperationOutcome.Ok,
+            Changed = isDone && (request.Value is not null || result.Deleted > 0),
+            Revision = result.Revision,
+            ModRevision = isDone ? -1 : result.Previous?.ModRevision ?? 0,
+        });
+    }
+
+    /// <summary>Records that the outcome of a write is unknown.</summary>
+    public void Unknown(int client, long sentAt, SimulatedRequest request) => _operations.Add(Begun(client, sentAt, request));
+
+    /// <summary>Searches for an order that explains all answers.</summary>
+    public void Check()
+    {
+        CheckResult result = LinearizabilityChecker.Check(_operations, Options);
+        if (result.Verdict == Verdict.NotLinearizable)
+        {
+            throw new SimulationFailureException(
+                $"the clients' history is not linearizable; {result.Violations.Count} faults, the first: "
+                + $"{result.Violations[0].Title}{Environment.NewLine}{result.Violations[0].Text}");
+        }
+
+        world.Coverage.Hit("history found linearizable", result.Verdict == Verdict.Linearizable ? 1 : 0);
+        world.Coverage.Hit("search for an order abandoned", result.Verdict == Verdict.GaveUp ? 1 : 0);
+        world.Coverage.Hit("unknown write in a history", _operations.Count(operation => operation.Outcome == OperationOutcome.Unknown));
+    }
+
+    private static Operation Begun(int client, long sentAt, SimulatedRequest request) => new()
+    {
+        Client = client,
+        Kind = request.Value is not null ? OperationKind.Put : request.Key is not null ? OperationKind.Delete : OperationKind.DeleteRange,
+        Key = request.Key ?? FirstKey,
+        End = request.Key is null ? EndOfKeys : null,
+        InvokedAt = sentAt,
+        Outcome = OperationOutcome.Unknown,
+        Value = request.Value,
+        Condition = request.IfAbsent ? Precondition.IfAbsent : Precondition.None,
+    };
+}

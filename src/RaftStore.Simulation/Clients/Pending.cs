@@ -1,0 +1,18 @@
+namespace RaftStore.Simulation.Clients;
+
+/// <summary>An answer that has not arrived yet. It is polled and never awaited, because a continuation would run at a time chosen by another thread.</summary>
+internal sealed class Pending<T>(ValueTask<T> task)
+{
+    /// <summary>True if the answer has arrived. Do not call this again after that.</summary>
+    public bool TryTake(out T answer)
+    {
+        if (task is { IsCompleted: true, Result: var result })
+        {
+            answer = result;
+            return true;
+        }
+
+        answer = default!;
+        return false;
+    }
+}

@@ -1,0 +1,283 @@
+using System.Text;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Node;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Clients;
+
+/// <summary>A client with at most one request in progress. It never repeats a write.</summary>
+internal sealed class SimulatedClient
+{
+    private const long RequestTimeoutMs = 3_000;
+
+    private readonly World _world;
+    private readonly Workload _workload;
+    private readonly int _number;
+    private SimulatedMachine? _machine;
+    private SimulatedRequest? _request;
+    private ValueTask<WriteOutcome> _write;
+    private ValueTask<RefusalReason> _read;
+    private long _dueUs;
+    private long _sentAt;
+    private long _begun;
+    private long _committedAtBegin;
+    private long _compactedAtBegin;
+    private long _seenRevision;
+    private bool _isQuarantined;
+    private bool _isFinal;
+    private int _finalAnswers;
+
+    public SimulatedClient(World world, Workload workload, int number)
+    {
+        _world = world;
+        _workload = workload;
+        _number = number;
+    }
+
+    /// <summary>Set when only the last write and the last read remain.</summary>
+    public bool IsFinishing { get; set; }
+
+    /// <summary>True once both have been answered.</summary>
+    public bool IsFinished => _finalAnswers >= 2;
+
+    /// <summary>Schedules the next request.</summary>
+    public void Think()
+    {
+        if (!IsFinished)
+        {
+            _dueUs = _workload.DrawDueUs(_dueUs);
+            _world.Events.At(_dueUs, Send);
+        }
+    }
+
+    /// <summary>Takes the answer it is waiting for, if there is one.</summary>
+    /// <returns>True if there was one: the client no longer waits.</returns>
+    public bool TakeAnswer()
+    {
+        SimulatedRequest request = _request!;
+        if (!(request.Command is null ? _read.IsCompleted : _write.IsCompleted))
+        {
+            return false;
+        }
+
+        bool answered = request.Command is null ? TakeRead(request, _read.Result) : TakeWrite(request, _write.Result);
+        _finalAnswers += answered && _isFinal ? 1 : 0;
+        Think();
+        return true;
+    }
+
+    /// <summary>Called when the machine it is waiting for is gone, and its answer with it.</summary>
+    public void MachineEnded()
+    {
+        if (_request!.Command is not null)
+        {
+            NoteUnknown(_request);
+        }
+
+        Think();
+    }
+
+    private void Send()
+    {
+        _machine = _workload.DrawMachine();
+        if (!_machine.IsUp)
+        {
+            // No machine was asked; the client soon asks another one.
+            _world.Events.After(_workload.DrawRetryUs(), Send);
+            return;
+        }
+
+        _isFinal = IsFinishing;
+        _isQuarantined = _machine.Replica!.Status.Divergence is not null;
+        _request = !IsFinishing ? _workload.DrawRequest(_number, _seenRevision) : _finalAnswers == 0 ? _workload.LastWrite() : _workload.LastRead();
+        _begun = _workload.History.Begin();
+        _sentAt = _workload.Operations.Now();
+        _committedAtBegin = _workload.Invariants.Model.Index;
+        _compactedAtBegin = _workload.CompactedRevision;
+        long deadlineMs = _machine.NowMs + RequestTimeoutMs;
+        if (_request.Command is not null)
+        {
+            _write = _machine.Replica!.WriteAsync(_request.Command, deadlineMs);
+        }
+        else if (_request.Kind == RequestKind.ReadAtLeast)
+        {
+            _read = _machine.Replica!.WaitForRevisionAsync(_request.Revision, deadlineMs);
+        }
+        else
+        {
+            _read = _machine.Replica!.ConfirmReadAsync(deadlineMs);
+        }
+
+        _workload.Asked(_machine, this);
+        _machine.PlanPump(0);
+    }
+
+    private bool TakeRead(SimulatedRequest request, RefusalReason refusal)
+    {
+        _world.Trace.Note(((long)_number << 8) + (long)refusal);
+        _world.Coverage.Hit("read refused while a snapshot was loaded", refusal == RefusalReason.Loading ? 1 : 0);
+        if (refusal != RefusalReason.None || _machine!.Replica!.View is not { } view)
+        {
+            _workload.Counts.ReadsRefused++;
+            return false;
+        }
+
+        CheckMayAnswer(request);
+        _workload.Counts.ReadsAnswered++;
+        long revision = view.Revision;
+        switch (request.Kind)
+        {
+            case RequestKind.ReadAtLeast:
+                // The answer may be out of date, but never older than what this client has already seen anywhere.
+                Require.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was answered at {revision}");
+                _begun = request.Revision;
+                _world.Coverage.Hit("read answered at its minimum revision");
+                break;
+            case RequestKind.ReadPast when view.ReadabilityOf(request.Revision) != RevisionReadability.Readable:
+                _world.Coverage.Hit($"past revision refused as {view.ReadabilityOf(request.Revision)}");
+                Workload.CheckCompacted(view, _compactedAtBegin);
+                return true;
+            case RequestKind.ReadPast:
+                revision = request.Revision;
+                _begun = 0;
+                _world.Coverage.Hit("past revision read");
+                break;
+        }
+
+        using KvReader reader = view.OpenReader();
+        bool found = reader.TryGet(Encoding.ASCII.GetBytes(request.Key!), revision, out KvItem item);
+        NoteRead(request.Key!, found ? item : null, revision);
+        if (!IsExcused(found ? item : null))
+        {
+            (long atRevision, long newest) = (request.Kind == RequestKind.Read ? -1 : revision, request.Kind == RequestKind.ReadAtLeast ? -1 : view.Revision);
+            _workload.Operations.Read(_number, _sentAt, request.Key!, found ? item : null, atRevision, newest);
+        }
+
+        _seenRevision = Math.Max(_seenRevision, revision);
+        _workload.Read(view, request.Key!, revision);
+        if (request.Kind != RequestKind.ReadAtLeast)
+        {
+            Workload.CheckCompacted(view, _compactedAtBegin);
+        }
+
+        return true;
+    }
+
+    private bool TakeWrite(SimulatedRequest request, WriteOutcome outcome)
+    {
+        _world.Trace.Note(((long)_number << 8) + ((long)outcome.Certainty << 4) + (long)outcome.Reason);
+        switch (outcome.Certainty)
+        {
+            case WriteCertainty.Applied:
+                CheckMayAnswer(request);
+                _workload.Counts.WritesApplied++;
+                NoteApplied(request, outcome.Result);
+                return true;
+            case WriteCertainty.NotApplied when request.Kind == RequestKind.Coordinate:
+                _workload.Coordination.Unanswered(_number, request);
+                return false;
+            case WriteCertainty.NotApplied:
+                // The write is not recorded. If a read returns its value anyway, no recorded write explains it, and the check fails.
+                _workload.Counts.WritesNotApplied++;
+                return false;
+            case WriteCertainty.Unknown:
+                NoteUnknown(request);
+                return false;
+            default:
+                throw new SimulationFailureException($"a write ended as {outcome.Certainty}");
+        }
+    }
+
+    private void NoteApplied(SimulatedRequest request, KvResult result)
+    {
+        if (request.Kind == RequestKind.Write)
+        {
+            _workload.Operations.Written(_number, _sentAt, request, result);
+        }
+
+        _workload.Answered(result.Revision);
+        _seenRevision = Math.Max(_seenRevision, result.Revision);
+        if (request.Kind == RequestKind.Coordinate)
+        {
+            _workload.Invariants.Model.Answered(request, _committedAtBegin, result);
+            _workload.Coordination.Answered(_number, request, result);
+        }
+        else if (request.Kind == RequestKind.Compact && result.Status is (KvStatus.Done or KvStatus.AlreadyCompacted or KvStatus.FutureRevision))
+        {
+            _world.Coverage.Hit($"compaction ended as {result.Status}");
+            _workload.Compacted(result.Status == KvStatus.Done ? request.Revision : 0);
+        }
+        else if (request.Kind == RequestKind.ChangeSettings && result.Status == KvStatus.Done)
+        {
+            _world.Coverage.Hit("setting changed");
+        }
+        else if (result.Status == KvStatus.ConditionFailed)
+        {
+            // An item that fails a condition comes without its value. The linearizability check covers it.
+            if (result.Previous is null)
+            {
+                NoteRead(request.Key!, null, result.Revision);
+            }
+        }
+        else if (result.Status != KvStatus.Done)
+        {
+            throw new SimulationFailureException($"a small write ended as {result.Status}");
+        }
+        else if (request.Value is null && result.Deleted == 0)
+        {
+            foreach (string key in KeysOf(request))
+            {
+                _workload.History.ReadAnswered(key, null, 0, result.Revision, _begun);
+            }
+        }
+        else
+        {
+            _workload.Invariants.Acknowledged(result.Revision);
+            foreach (string key in KeysOf(request))
+            {
+                _workload.History.WriteAcknowledged(key, request.Value, result.Revision, _begun);
+            }
+        }
+    }
+
+    private void NoteRead(string key, KvItem? item, long revision)
+    {
+        if (!IsExcused(item))
+        {
+            _workload.History.ReadAnswered(key, ValueOf(item), item?.ModRevision ?? 0, revision, _begun);
+        }
+    }
+
+    private bool IsExcused(KvItem? item) => _workload.Invariants.Corruption.Excuses(_machine!, ValueOf(item));
+
+    private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
+
+    // If the quarantine was lifted in the meantime, the request may have waited for the pump.
+    private void CheckMayAnswer(SimulatedRequest request)
+        => Require.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
+        $"{_machine!.Id} answers a request ({request.Kind}) that arrived while it was quarantined");
+
+    private void NoteUnknown(SimulatedRequest request)
+    {
+        _workload.Counts.WritesUnknown++;
+        if (request.Kind == RequestKind.Coordinate)
+        {
+            _workload.Coordination.Unanswered(_number, request);
+        }
+
+        if (request.Kind == RequestKind.Write)
+        {
+            _workload.Operations.Unknown(_number, _sentAt, request);
+        }
+
+        foreach (string key in KeysOf(request))
+        {
+            _workload.History.WriteUnknown(key, request.Value);
+        }
+    }
+
+    private static IEnumerable<string> KeysOf(SimulatedRequest request) =>
+        request.Kind != RequestKind.Write ? [] : request.Key is null ? Workload.AllKeys : [request.Key];
+}

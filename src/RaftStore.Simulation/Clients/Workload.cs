@@ -1,0 +1,256 @@
+using System.Globalization;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Verification;
+
+namespace RaftStore.Simulation.Clients;
+
+/// <summary>Clients that read and write a few keys through random machines, one request at a time each, and record the answers.</summary>
+internal sealed class Workload
+{
+    /// <summary>Written once in runs that corrupt a machine's state, and then only read, so that the false value stays.</summary>
+    public const string LastingKey = "lasting";
+
+    private const int MaxKeys = 8;
+    private const int Watchers = 3;
+    private const int ClientsPerMachine = 2;
+    private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
+    private const long MaxThinkUs = 60_000;
+
+    private readonly World _world;
+    private readonly RandomStream _random;
+    private readonly List<SimulatedClient> _clients = [];
+    private readonly List<Waiting> _waiting = [];
+    private readonly SimulatedWatcher[] _watchers;
+    private readonly PastRevisions _past = new();
+    private long _values;
+    private long _newestRevision;
+
+    public Workload(World world, ClusterInvariants invariants)
+    {
+        _world = world;
+        Invariants = invariants;
+        Operations = new ClientHistory(world);
+        _random = new RandomStream(world.Seed, "workload");
+        Coordination = new Coordination(world);
+        _watchers = [.. Enumerable.Range(0, Watchers).Select(number => new SimulatedWatcher(world, invariants, number))];
+    }
+
+    public ClusterInvariants Invariants { get; }
+
+    /// <summary>The answers that clients received.</summary>
+    public AcknowledgedHistory History { get; } = new();
+
+    /// <summary>The same requests as a sequential history.</summary>
+    public ClientHistory Operations { get; }
+
+    /// <summary>Leases, locks and the like.</summary>
+    public Coordination Coordination { get; }
+
+    /// <summary>How the requests ended.</summary>
+    public WorkloadCounts Counts { get; } = new();
+
+    /// <summary>True once every client has had one write and one read answered after the healing.</summary>
+    public bool IsFinished => _clients.TrueForAll(client => client.IsFinished);
+
+    /// <summary>The highest revision of any answered compaction request.</summary>
+    public long CompactedRevision { get; private set; }
+
+    public static IEnumerable<string> AllKeys => Keys;
+
+    public void Start()
+    {
+        // If a rate is set, there are enough clients to keep it even while some wait for a machine that does not answer.
+        int perMachine = _world.Profile.OperationsPerSecond == 0 ? ClientsPerMachine : 30 * ClientsPerMachine;
+        for (int i = 0; i < _world.InitialMembers.Voters.Length * perMachine; i++)
+        {
+            SimulatedClient client = new(_world, this, i);
+            _clients.Add(client);
+        }
+
+        foreach (SimulatedClient client in _clients)
+        {
+            client.Think();
+        }
+    }
+
+    /// <summary>From now on each client makes one last write and one last read, which must succeed.</summary>
+    public void Finish()
+    {
+        foreach (SimulatedClient client in _clients)
+        {
+            client.IsFinishing = true;
+        }
+    }
+
+    /// <summary>Records that a client has sent a request to that machine.</summary>
+    public void Asked(SimulatedMachine machine, SimulatedClient client)
+    {
+        while (_waiting.Count <= machine.Number)
+        {
+            _waiting.Add(new Waiting());
+        }
+
+        Waiting waiting = _waiting[machine.Number];
+        waiting.Clients.Add(client);
+        waiting.AnswersSeen = -1;
+    }
+
+    /// <summary>Watchers read. The clients that wait for that machine and have an answer take it, in the order in which they asked.</summary>
+    public void AfterPump(SimulatedMachine machine)
+    {
+        foreach (SimulatedWatcher watcher in _watchers)
+        {
+            watcher.AfterPump(machine);
+        }
+
+        if (machine.Number >= _waiting.Count)
+        {
+            return;
+        }
+
+        // A client that asked since the last check may have been answered at once; the others only by a pump that counted it.
+        Waiting waiting = _waiting[machine.Number];
+        long answers = machine.Replica!.ResponseCount;
+        if (waiting.AnswersSeen != answers)
+        {
+            waiting.AnswersSeen = answers;
+            waiting.Clients.RemoveAll(static client => client.TakeAnswer());
+        }
+    }
+
+    public void MachineEnded(SimulatedMachine machine)
+    {
+        if (machine.Number < _waiting.Count)
+        {
+            List<SimulatedClient> left = _waiting[machine.Number].Clients;
+            _waiting[machine.Number] = new Waiting();
+            left.ForEach(client => client.MachineEnded());
+        }
+    }
+
+    /// <summary>Draws how long a client waits if it found no machine to ask, in microseconds.</summary>
+    public long DrawRetryUs() => _random.Between(0, MaxThinkUs);
+
+    /// <summary>Draws when a client starts its next request, in microseconds.</summary>
+    /// <param name="dueUs">When its last request was due. If a rate is set, a late answer does not delay the next request.</param>
+    public long DrawDueUs(long dueUs)
+    {
+        int perSecond = _world.Profile.OperationsPerSecond;
+        return perSecond == 0 || _world.IsHealed
+            ? _world.Events.NowUs + _random.Between(0, MaxThinkUs)
+            : dueUs + _random.Between(0, 2_000_000L * _clients.Count / perSecond);
+    }
+
+    public SimulatedMachine DrawMachine()
+    {
+        // Every request draws one, so the candidates are counted instead of listed.
+        IReadOnlyList<SimulatedMachine> machines = _world.Machines;
+        int present = 0;
+        for (int i = 0; i < machines.Count; i++)
+        {
+            present += machines[i].MayRun ? 1 : 0;
+        }
+
+        int left = _random.Below(present);
+        int place = 0;
+        while (!machines[place].MayRun || left-- > 0)
+        {
+            place++;
+        }
+
+        return machines[place];
+    }
+
+    /// <summary>Draws a client's next request.</summary>
+    /// <param name="client">The client's number.</param>
+    /// <param name="seenRevision">The highest revision that any machine has shown this client.</param>
+    public SimulatedRequest DrawRequest(int client, long seenRevision)
+    {
+        if (_world.Profile.ForgesState && _random.OneIn(5))
+        {
+            return DrawAboutLasting(seenRevision);
+        }
+
+        string key = KeyName(_random.Below(MaxKeys));
+        return _random.Below(30) switch
+        {
+            >= 26 => Coordination.Draw(client),
+            < 9 => SimulatedRequest.Put(key, NextValue()),
+            < 11 => SimulatedRequest.PutIfAbsent(key, NextValue()),
+            < 13 => SimulatedRequest.Delete(key),
+            < 14 => SimulatedRequest.DeleteAll(),
+            < 15 => SimulatedRequest.Compact(Math.Max(0, _newestRevision + 3 - _random.Below(30))),
+            15 => _random.OneIn(2)
+                ? SimulatedRequest.KeepHistory(_random.Below(2_000), _random.Below(20))
+                : SimulatedRequest.KeepHistory(KvLimits.Default.HistoryAgeMs, KvLimits.Default.MinHistoryRevisions),
+            < 19 => SimulatedRequest.ReadAtLeast(key, seenRevision),
+            < 22 => SimulatedRequest.ReadPast(key, Math.Max(0, _newestRevision + 3 - _random.Below(60))),
+            _ => SimulatedRequest.Read(key),
+        };
+    }
+
+    /// <summary>Records that a client has seen that revision.</summary>
+    public void Answered(long revision) => _newestRevision = Math.Max(_newestRevision, revision);
+
+    /// <summary>Records that a client was told that everything below that revision is gone.</summary>
+    public void Compacted(long revision) => CompactedRevision = Math.Max(CompactedRevision, revision);
+
+    /// <summary>Revisions compacted before a read began are gone for that read.</summary>
+    public static void CheckCompacted(KvView view, long compactedRevision)
+        => Require.That(view.CompactedRevision >= compactedRevision,
+            $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been answered");
+
+    /// <summary>Records a key's value at a revision, and checks another revision.</summary>
+    public void Read(KvView view, string key, long revision)
+    {
+        _past.Read(view, key, revision);
+        _past.Read(view, key, view.CompactedRevision + _random.Between(0, view.Revision - view.CompactedRevision));
+    }
+
+    public SimulatedRequest LastWrite() => SimulatedRequest.Put(KeyName(_random.Below(MaxKeys)), NextValue());
+
+    public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(MaxKeys)));
+
+    /// <summary>Every watcher reads what is left. The cluster must have converged.</summary>
+    public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));
+
+    /// <summary>Checks the answers that clients received.</summary>
+    public void CheckHistory()
+    {
+        IReadOnlyList<string> violations = History.FindViolations();
+        if (violations.Count > 0)
+        {
+            throw new SimulationFailureException($"{violations.Count} answers contradict each other; the first: {violations[0]}");
+        }
+
+        Operations.Check();
+    }
+
+    private SimulatedRequest DrawAboutLasting(long seenRevision) => _random.Below(4) switch
+    {
+        0 => SimulatedRequest.PutIfAbsent(LastingKey, NextValue()),
+        1 => SimulatedRequest.ReadAtLeast(LastingKey, seenRevision),
+        2 => SimulatedRequest.ReadPast(LastingKey, Math.Max(0, _newestRevision - _random.Below(10))),
+        _ => SimulatedRequest.Read(LastingKey),
+    };
+
+    private static string KeyName(int number) => Keys[number];
+
+    // Values of very different lengths, so that batches and snapshots vary.
+    private string NextValue()
+        => string.Create(CultureInfo.InvariantCulture, $"value{++_values}").PadRight(_random.OneIn(20) ? 2000 : 12 + _random.Below(80), '.');
+
+    /// <summary>The clients that wait for one machine.</summary>
+    private sealed class Waiting
+    {
+        public List<SimulatedClient> Clients { get; } = [];
+
+        /// <summary>How many answers its node had given at the last check; -1 if a client has asked since.</summary>
+        public long AnswersSeen { get; set; } = -1;
+    }
+}

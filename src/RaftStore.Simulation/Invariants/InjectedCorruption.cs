@@ -1,0 +1,85 @@
+using System.Text;
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>A version whose value differs from the written one.</summary>
+/// <param name="Key">Its key.</param>
+/// <param name="ModRevision">Its revision.</param>
+internal sealed record FalseVersion(string Key, long ModRevision)
+{
+    /// <summary>The prefix of every false value; no client writes a value that begins like this.</summary>
+    public const byte Mark = (byte)'w';
+
+    /// <summary>True for a value that nobody wrote.</summary>
+    public static bool IsFalse(string? value) => value is { Length: > 0 } && value[0] == Mark;
+}
+
+/// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
+/// <remarks>The false value is known, so every wrong state and every wrong answer can be recognised. They are excused from the rules about equal states and
+/// explained answers, and from no others. The value can reach another machine only in a snapshot from a leader that has it.</remarks>
+internal sealed class InjectedCorruption(World world)
+{
+    private bool _hasLed;
+
+    /// <summary>The machine whose state is corrupted; null in runs without this fault.</summary>
+    public SimulatedMachine? Victim { get; set; }
+
+    /// <summary>The corrupted version; null until the fault has happened.</summary>
+    public FalseVersion? Version { get; set; }
+
+    /// <summary>True once another machine has received the corrupted version.</summary>
+    public bool HasSpread { get; private set; }
+
+    /// <summary>True if a state contains the false version.</summary>
+    public bool IsIn(KvView? view)
+    {
+        if (Version is null || view is null)
+        {
+            return false;
+        }
+
+        using StoreLock.Scope scope = view.Versions.Lock.Read();
+        byte[] key = Encoding.ASCII.GetBytes(Version.Key);
+
+        // A version that the state has dropped may still be in memory.
+        return view.Versions.Find(key, ChangeId.EndOf(Math.Max(Version.ModRevision, view.Summary.DroppedRevision))) is { } version
+            && version.ModRevision == Version.ModRevision && version.Value is [FalseVersion.Mark, ..];
+    }
+
+    /// <summary>Called when a pump has run.</summary>
+    public void AfterPump(SimulatedMachine machine)
+    {
+        if (Version is null || !IsIn(machine.Replica!.View))
+        {
+            return;
+        }
+
+        if (machine != Victim && !HasSpread)
+        {
+            HasSpread = true;
+            Require.That(_hasLed, $"the false value of {Victim!.Id} is in the state of {machine.Id}, although it has not led");
+            world.Trace.Tell($"{machine.Id} has received the false state in a snapshot");
+            world.Coverage.Hit("false state spread by a leader's snapshot");
+        }
+
+        _hasLed |= machine.Replica.Core.Role == Raft.RaftRole.Leader;
+    }
+
+    /// <summary>Called when a client received this value; if it is false, it proves nothing about the writes.</summary>
+    /// <returns>True if the value is false but allowed: the machine has it, or answered through a leader that had it.</returns>
+    public bool Excuses(SimulatedMachine machine, string? value)
+    {
+        if (!FalseVersion.IsFalse(value))
+        {
+            return false;
+        }
+
+        Require.That(_hasLed || IsIn(machine.Replica!.View), $"{machine.Id} answers {value}, which is false, although its state is right");
+        world.Coverage.Hit("false answer given before the state was found wrong");
+        return true;
+    }
+}

@@ -1,0 +1,125 @@
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Machines;
+
+/// <summary>The faults of a run and their strength. The seed switches each fault on or off independently: a run with a few strong faults finds bugs that a
+/// run with all of them hides ("swarm testing", Groce et al., ISSTA 2012).</summary>
+public sealed record FaultProfile
+{
+    /// <summary>The number of machines in the cluster.</summary>
+    public required int Machines { get; init; }
+
+    /// <summary>The network's normal behaviour.</summary>
+    public required NetworkFaults Network { get; init; }
+
+    /// <summary>Mean time between faults of single links, in milliseconds; 0 for none.</summary>
+    public required int PartitionEveryMs { get; init; }
+
+    /// <summary>The kinds of link faults.</summary>
+    public required NetworkTroubles Troubles { get; init; }
+
+    /// <summary>Mean time between crashes, in milliseconds; 0 for none.</summary>
+    public required int CrashEveryMs { get; init; }
+
+    /// <summary>Mean time between pauses of a process, in milliseconds; 0 for none.</summary>
+    public required int PauseEveryMs { get; init; }
+
+    /// <summary>Mean time between disk failures, in milliseconds; 0 for none.</summary>
+    public required int DiskErrorEveryMs { get; init; }
+
+    /// <summary>Mean time between periods with little or no free disk space, in milliseconds; 0 for none.</summary>
+    public int DiskFullEveryMs { get; init; }
+
+    /// <summary>Mean time between faults that damage data already on a disk, in milliseconds; 0 for none. The machine may be lost by it. Only in runs that do
+    /// not tamper with a machine's state.</summary>
+    public int DamageEveryMs { get; init; }
+
+    /// <summary>How many log writes in a thousand hang, for up to three seconds.</summary>
+    public required int DiskStallPerMille { get; init; }
+
+    /// <summary>How many pump passes in a thousand start late, because the thread is syncing the log, applying entries or answering callers.</summary>
+    public int PumpHeldUpPerMille { get; init; }
+
+    /// <summary>How long a pump takes for each version that its state machine writes or drops, in microseconds; 0 for no time.</summary>
+    public int ApplyUsPerStep { get; init; }
+
+    /// <summary>How far a machine's clock may run fast or slow, in per cent.</summary>
+    public required int MaxDriftPercent { get; init; }
+
+    /// <summary>Bytes of log after which a snapshot is due; small, so that runs have some.</summary>
+    public required long SnapshotLogBytes { get; init; }
+
+    /// <summary>Bytes of log kept for members that are behind, even if a snapshot covers them.</summary>
+    public long KeptLogBytes { get; init; }
+
+    /// <summary>Bytes of applied entries that a leader keeps for followers that are behind.</summary>
+    public required long CatchUpBytes { get; init; }
+
+    /// <summary>Mean time between an operator's membership changes, in milliseconds; 0 for none.</summary>
+    public required int MembershipEveryMs { get; init; }
+
+    /// <summary>Mean time between losses of a whole disk, in milliseconds; 0 for none. Only in runs with membership changes.</summary>
+    public required int WipeEveryMs { get; init; }
+
+    /// <summary>Whether one machine is made to believe that its state is wrong. Only if the membership is fixed and enough other machines may lead.</summary>
+    public required bool DeceivesOne { get; init; }
+
+    /// <summary>Whether the state of one machine is corrupted. Conditions as for <see cref="DeceivesOne"/>, and never in the same run.</summary>
+    public required bool ForgesState { get; init; }
+
+    /// <summary>Operations that all clients together start per virtual second; 0 if each client waits a random time after its last answer.</summary>
+    public int OperationsPerSecond { get; init; }
+
+    /// <summary>How the founders find each other, and what hinders them; null if they know each other from the start.</summary>
+    public DiscoveryFaults? Discovery { get; init; }
+
+    /// <summary>The fault profile of a seed.</summary>
+    public static FaultProfile Draw(ulong seed)
+    {
+        RandomStream random = new(seed, "fault profile");
+        RandomStream network = new(seed, "network profile");
+        int[] sizes = [3, 3, 3, 3, 5, 5, 1, 2, 4];
+        FaultProfile profile = new()
+        {
+            Machines = sizes[random.Below(sizes.Length)],
+            Network = new NetworkFaults(
+                LossPerMille: Sometimes(random, 300),
+                ReplayPerMille: Sometimes(random, 500),
+                MaxDelayUs: random.OneIn(2) ? 300 : random.Between(300, 60_000),
+                SlowPerMille: Sometimes(random, 50),
+                IsOrdered: network.OneIn(2)),
+            Troubles = (NetworkTroubles)network.Between(1, (2 * (int)NetworkTroubles.Reconnect) - 1),
+            PartitionEveryMs = Sometimes(random, 500, 5_000),
+            CrashEveryMs = Sometimes(random, 700, 8_000),
+            PauseEveryMs = Sometimes(random, 1_000, 8_000),
+            DiskErrorEveryMs = Sometimes(random, 2_000, 10_000),
+            DiskStallPerMille = Sometimes(random, 20),
+            MaxDriftPercent = Sometimes(random, 20),
+            SnapshotLogBytes = random.OneIn(3) ? 1 << 20 : random.Between(4 << 10, 64 << 10),
+            CatchUpBytes = random.OneIn(3) ? 1 << 20 : random.Between(1 << 10, 32 << 10),
+            MembershipEveryMs = random.OneIn(4) ? 0 : (int)random.Between(200, 2_000),
+            WipeEveryMs = Sometimes(random, 2_000, 8_000),
+            DeceivesOne = random.OneIn(2),
+            ForgesState = false,
+        };
+        bool isQuiet = profile.MembershipEveryMs == 0 && profile.Machines >= 3;
+        RandomStream disks = new(seed, "fault profile of disks");
+        RandomStream logs = new(seed, "fault profile of logs");
+        return profile with
+        {
+            KeptLogBytes = logs.OneIn(2) ? 0 : logs.Between(4 << 10, 128 << 10),
+            DeceivesOne = profile.DeceivesOne && isQuiet,
+            ForgesState = !profile.DeceivesOne && isQuiet,
+            DiskFullEveryMs = Sometimes(disks, 1_000, 6_000),
+            ApplyUsPerStep = Sometimes(new RandomStream(seed, "fault profile of processors"), 20, 100),
+            PumpHeldUpPerMille = Sometimes(new RandomStream(seed, "fault profile of pumps"), 50),
+            Discovery = DiscoveryFaults.Draw(seed, mayChange: profile.MembershipEveryMs > 0),
+            DamageEveryMs = isQuiet ? 0 : Sometimes(disks, 2_000, 10_000),
+        };
+    }
+
+    private static int Sometimes(RandomStream random, int most) => random.OneIn(2) ? 0 : (int)random.Between(1, most);
+
+    private static int Sometimes(RandomStream random, int least, int most) => random.OneIn(2) ? 0 : (int)random.Between(least, most);
+}

@@ -1,0 +1,97 @@
+using RaftStore.Simulation.Time;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Machines;
+
+/// <summary>The workers that a machine has in addition to its pump: the log writer, the snapshot worker, and the reader for followers that are behind. The
+/// world's events decide when each gets access to the disk.</summary>
+internal sealed class MachineWorkers
+{
+    private const long MaxStallUs = 3_000_000;
+
+    private readonly World _world;
+    private readonly SimulatedMachine _machine;
+    private readonly RandomStream _diskTimes;
+    private readonly Action _runLog;
+    private readonly Action _runLogOnce;
+    private bool _logPlanned;
+    private bool _snapshotsPlanned;
+    private bool _backlogsPlanned;
+
+    public MachineWorkers(World world, SimulatedMachine machine)
+    {
+        _world = world;
+        _machine = machine;
+        _diskTimes = new RandomStream(world.Seed, $"disk times {machine.Number}");
+
+        // Created once, because it is scheduled repeatedly.
+        (_runLog, _runLogOnce) = (() => OnDisk(_runLogOnce!), RunLogOnce);
+    }
+
+    /// <summary>The log writer; null while the machine is down.</summary>
+    public LogWriter? Log { get; set; }
+
+    /// <summary>Called when the process has ended: nothing more is scheduled.</summary>
+    public void End()
+    {
+        Log = null;
+        _logPlanned = _snapshotsPlanned = _backlogsPlanned = false;
+    }
+
+    /// <summary>Schedules a run of each worker that has something to do.</summary>
+    public void Plan()
+    {
+        if (!_logPlanned && Log!.HasWork)
+        {
+            _logPlanned = true;
+            bool stalls = _diskTimes.PerMille(_world.Profile.DiskStallPerMille) && !_world.IsHealed;
+            _world.Coverage.Hit("disk stalled", stalls ? 1 : 0);
+            _machine.Plan(stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000), _runLog);
+        }
+
+        if (!_snapshotsPlanned && _machine.Replica!.SnapshotWorker.HasWork)
+        {
+            _snapshotsPlanned = true;
+            _machine.Plan(_diskTimes.Between(200, 5_000), () => OnDisk(RunSnapshots));
+        }
+
+        if (!_backlogsPlanned && _machine.Replica!.LogFetchWorker.HasWork)
+        {
+            _backlogsPlanned = true;
+            _machine.Plan(_diskTimes.Between(50, 5_000), () => OnDisk(RunBacklogs));
+        }
+    }
+
+    private void RunLogOnce()
+    {
+        _logPlanned = false;
+        LogCompletion? completion = Log!.RunOnce();
+        _world.Trace.Note(_machine.Disk.Operations);
+        if (completion is { } done)
+        {
+            _machine.Replica!.LogCompleted(done);
+        }
+    }
+
+    private void RunSnapshots()
+    {
+        _snapshotsPlanned = false;
+        _machine.Replica!.SnapshotWorker.RunOnce(_machine.NowMs);
+    }
+
+    private void RunBacklogs()
+    {
+        _backlogsPlanned = false;
+        _machine.Replica!.LogFetchWorker.RunOnce();
+        _world.Coverage.Hit("entries read from disk for a follower");
+    }
+
+    private void OnDisk(Action work)
+    {
+        if (_world.TryRun(_machine, work))
+        {
+            _machine.PlanPumpSoon();
+            Plan();
+        }
+    }
+}

@@ -1,0 +1,348 @@
+using RaftStore.Node;
+using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Machines;
+
+/// <summary>A machine: its disk, its clock, and its process, which runs the product's own code from the pump down. The world's events decide when the pump
+/// runs, when the log writer gets access to the disk, and whether that succeeds.</summary>
+internal sealed class SimulatedMachine : IPeerTransport
+{
+    public const string DataPath = "/data";
+
+    /// <summary>Small segments, so that runs have many.</summary>
+    public static readonly WalOptions Wal = new() { SegmentBytes = 128 << 10, MaxRecycledSegments = 1 };
+
+    private const long MaxPumpDelayUs = 150;
+
+    /// <summary>How long a pump's thread may be busy with other things: 20 ms for the log, 5 for applying, 5 for callers.</summary>
+    private const long MaxPumpHeldUpUs = 30_000;
+
+    private const long TickUs = 10_000;
+    private readonly World _world;
+    private readonly RandomStream _random;
+    private readonly RandomStream _pumpTimes;
+    private readonly MachineWorkers _workers;
+    private readonly Departure _departure;
+    private readonly int _clockPercent;
+    private readonly Action _runPump;
+    private DataDirectory? _directory;
+    private WriteAheadLog? _wal;
+    private bool _pumpPlanned;
+
+    /// <summary>Creates a machine that belongs to no cluster yet.</summary>
+    /// <param name="number">The machine's number in the world, from 1.</param>
+    /// <param name="name">Its name; null to derive it from the number.</param>
+    /// <param name="address">Where peers reach it; null to derive it from the number.</param>
+    public SimulatedMachine(World world, int number, string? name, string? address)
+    {
+        _world = world;
+        Number = number;
+        Name = name ?? World.NameOf(number);
+        Address = address ?? World.AddressOf(number);
+        _random = new RandomStream(world.Seed, $"machine {number}");
+        _pumpTimes = new RandomStream(world.Seed, $"pump times {number}");
+        _workers = new MachineWorkers(world, this);
+        Disk = new SimulatedDisk(new RandomStream(world.Seed, $"disk {number}"));
+        _departure = new Departure(world, this);
+        Exertion = new Exertion(world, this);
+
+        // Created once, because it is scheduled repeatedly.
+        _runPump = RunPump;
+        int drift = world.Profile.MaxDriftPercent;
+        _clockPercent = 100 + (drift == 0 ? 0 : (int)_random.Between(-drift, drift));
+    }
+
+    public int Number { get; }
+
+    public string Name { get; }
+
+    public string Address { get; }
+
+    /// <summary>The member that this machine is; nobody until it joins.</summary>
+    public NodeId Id { get; private set; }
+
+    /// <summary>True once its disk is lost: it never comes back as the same member.</summary>
+    public bool IsWiped { get; private set; }
+
+    /// <summary>True once it knows that it was removed: it stays down.</summary>
+    public bool HasLeft { get; private set; }
+
+    /// <summary>True if it stays broken in the second phase.</summary>
+    public bool IsDark { get; private set; }
+
+    /// <summary>True once its disk was damaged: any start may refuse it.</summary>
+    public bool IsDamaged { get; set; }
+
+    /// <summary>True if it is running or may be started.</summary>
+    public bool MayRun => !Id.IsNone && !IsWiped && !HasLeft && !IsDark;
+
+    /// <summary>The identity of its first start; null until it joins.</summary>
+    public NodeIdentity? Identity { get; private set; }
+
+    public SimulatedDisk Disk { get; }
+
+    /// <summary>How busy its pump is.</summary>
+    public Exertion Exertion { get; }
+
+    /// <summary>The process, or null while the machine is down.</summary>
+    public Replica? Replica { get; private set; }
+
+    public bool IsUp => Replica is not null;
+
+    /// <summary>The directory of its snapshots, while it is running.</summary>
+    public string SnapshotPath => _directory!.SnapshotPath;
+
+    public bool IsPaused { get; private set; }
+
+    /// <summary>Counts the process's lives. Events scheduled for an earlier life do not happen.</summary>
+    public int Life { get; private set; }
+
+    /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
+    public long NowMs => 1_000_000L * Number + (_world.Events.NowUs * _clockPercent / 100 / 1000);
+
+    public void WriteFirstIdentity(NodeIdentity identity)
+    {
+        using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
+        directory.WriteIdentity(identity);
+        SpeakFor(identity);
+    }
+
+    /// <summary>Its disk now has this identity, and the machine is the member that the identity names.</summary>
+    public void SpeakFor(NodeIdentity identity)
+    {
+        Identity = identity;
+        Id = identity.Node;
+    }
+
+    /// <summary>Its disk is lost, and with it a member that never ran.</summary>
+    public void LoseAs(NodeId id)
+    {
+        Id = id;
+        IsWiped = true;
+    }
+
+    /// <summary>The number with which this machine's disk claims an id; see <see cref="DataDirectory.GetOrCreateInstance"/>.</summary>
+    public ulong GetOrCreateInstance(Func<ulong> draw)
+    {
+        using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
+        return directory.GetOrCreateInstance(draw);
+    }
+
+    /// <summary>Starts the process, unless this machine must stay down.</summary>
+    public void Start()
+    {
+        if (!MayRun)
+        {
+            return;
+        }
+
+        Life++;
+        if (_world.TryBoot(this, Boot))
+        {
+            _world.Trace.Tell($"{Id} starts: term {Replica!.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}");
+            _world.OnStarted(this);
+            _world.Coverage.Hit("clock ran fast or slow", _clockPercent == 100 ? 0 : 1);
+            _world.Network.Restarted(Id);
+            PlanPump(0);
+            PlanTick(Life);
+        }
+    }
+
+    /// <summary>Cuts the power: unsynced data may be lost.</summary>
+    public void PowerCut()
+    {
+        long lostBefore = Disk.SectorsLost;
+        End();
+        Disk.PowerCut();
+        _world.Coverage.Hit("machine lost power");
+        _world.Trace.Tell($"{Id} loses power ({Disk.SectorsLost - lostBefore} unsynced sectors lost)");
+    }
+
+    /// <summary>Ends the process; the machine keeps running, and nothing it wrote is lost.</summary>
+    public void Kill(string why)
+    {
+        End();
+        Disk.ProcessKilled();
+        _world.Trace.Tell($"{Id} stops: {why}");
+    }
+
+    /// <summary>Destroys the disk with everything on it, and ends the process.</summary>
+    public void Wipe()
+    {
+        End();
+        Disk.Wipe();
+        IsWiped = true;
+        _world.Trace.Tell($"{Id} loses its disk");
+    }
+
+    /// <summary>Cuts the power permanently.</summary>
+    public void GoDark()
+    {
+        IsDark = true;
+        if (IsUp)
+        {
+            PowerCut();
+        }
+    }
+
+    /// <summary>Called when it was removed and has stopped: it does not start again.</summary>
+    public void Leave()
+    {
+        HasLeft = true;
+        _world.Coverage.Hit("removed node stopped");
+        Kill("exit code 0: removed");
+    }
+
+    public void Pause()
+    {
+        IsPaused = true;
+        _world.Trace.Tell($"{Id} is paused");
+    }
+
+    public void Resume()
+    {
+        IsPaused = false;
+        _world.Trace.Tell($"{Id} resumes");
+        if (IsUp)
+        {
+            PlanPump(0);
+            _workers.Plan();
+        }
+    }
+
+    /// <summary>Called when a frame arrives. In production a refused frame would close the peer's connection; here the frame is just lost.</summary>
+    public void Receive(NodeId from, PeerChannel channel, byte[] frame)
+    {
+        string? error = Replica!.Receive(from, channel, frame);
+        if (error is not null)
+        {
+            throw new SimulationFailureException($"machine {Id} refuses a frame of {from}, which arrived unchanged: {error}");
+        }
+
+        PlanPumpSoon();
+    }
+
+    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _world.Network.Send(Id, to, channel, frame);
+
+    /// <inheritdoc/>
+    public void Follow(Configuration configuration)
+    {
+        // Every machine can reach every other by its id.
+    }
+
+    /// <summary>Schedules a pump pass soon, because there is input.</summary>
+    public void PlanPump(long delayUs)
+    {
+        if (_pumpPlanned || !IsUp)
+        {
+            return;
+        }
+
+        _pumpPlanned = true;
+        Plan(Math.Max(delayUs, Exertion.LeftUs), _runPump);
+    }
+
+    /// <summary>Schedules a pump pass for when its thread wakes up, or has finished its other work.</summary>
+    public void PlanPumpSoon()
+    {
+        long delayUs = _random.Between(1, MaxPumpDelayUs);
+        PlanPump(!_pumpPlanned && _pumpTimes.PerMille(_world.Profile.PumpHeldUpPerMille) ? _pumpTimes.Between(delayUs, MaxPumpHeldUpUs) : delayUs);
+    }
+
+    private void Boot()
+    {
+        _directory = DataDirectory.Open(Disk, DataPath);
+        NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
+        WalOptions wal = new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
+        RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => Exertion.NowUs);
+        _wal = recovered.Log;
+        _world.OnRecovered(Id, recovered);
+        _workers.Log = recovered.Start.Log;
+        NodeOptions options = new()
+        {
+            Cluster = identity.Cluster,
+            Raft = new RaftOptions { Id = Id, Seed = _random.NextBits(), CatchUpBytes = _world.Profile.CatchUpBytes, LogFetchBytes = 4 << 10 },
+            SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
+            SnapshotChunkBytes = 4 << 10,
+            LogReserveBytes = 32 << 10,
+        };
+        Replica = new Replica(options, recovered.Start, this);
+    }
+
+    private void End()
+    {
+        Life++;
+        Replica = null;
+        _workers.End();
+        _wal?.Dispose();
+        _wal = null;
+        _directory?.Dispose();
+        _directory = null;
+        IsPaused = false;
+        _departure.Reset();
+        _pumpPlanned = false;
+        _world.OnEnded(this);
+    }
+
+    private void RunPump()
+    {
+        _pumpPlanned = false;
+        if (!_world.TryRunLoop(this))
+        {
+            return;
+        }
+
+        if (Replica!.Status.IsRemoved)
+        {
+            _departure.Begin($"an entry up to {Replica.Status.AppliedIndex} of its own log says so");
+        }
+
+        _workers.Plan();
+    }
+
+    private void PlanTick(int life)
+    {
+        _world.Events.After(TickUs, Tick);
+        void Tick()
+        {
+            if (life == Life)
+            {
+                PlanPump(0);
+                _world.Events.After(TickUs, Tick);
+                _departure.Dial();
+            }
+        }
+    }
+
+    /// <summary>Schedules an action in this life of the process, which does not run while the process is paused.</summary>
+    public void Plan(long delayUs, Action happen)
+    {
+        int life = Life;
+        _world.Events.After(delayUs, () => HappenIn(life, happen));
+    }
+
+    private void HappenIn(int life, Action happen)
+    {
+        if (life != Life)
+        {
+            return;
+        }
+
+        if (IsPaused)
+        {
+            // The process is paused, so the event waits until it resumes.
+            _world.Events.After(TickUs, () => HappenIn(life, happen));
+            return;
+        }
+
+        happen();
+    }
+}

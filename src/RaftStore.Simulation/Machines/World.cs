@@ -1,0 +1,147 @@
+using System.Globalization;
+using RaftStore.Node;
+using RaftStore.Node.Recovery;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+
+namespace RaftStore.Simulation.Machines;
+
+/// <summary>The machines of a run, their network, and virtual time. The abstract methods are where a run adds faults, clients and invariants.</summary>
+internal abstract class World
+{
+    /// <summary>A cluster never gives out this id or a higher one.</summary>
+    public const uint FirstForeignId = 1_000_000;
+
+    private readonly List<SimulatedMachine> _machines = [];
+    private readonly Dictionary<NodeId, SimulatedMachine> _byId = [];
+    private Configuration? _founders;
+
+    protected World(ulong seed, FaultProfile profile, Action<string>? listener)
+    {
+        Seed = seed;
+        Profile = profile;
+        Events = new EventHeap(seed);
+        Trace = new Trace(Events, listener);
+        Network = new SimulatedNetwork(Events, new RandomStream(seed, "network"), Deliver) { Faults = profile.Network };
+    }
+
+    public ulong Seed { get; }
+
+    public FaultProfile Profile { get; }
+
+    public EventHeap Events { get; }
+
+    public Trace Trace { get; }
+
+    public SimulatedNetwork Network { get; }
+
+    public Coverage Coverage { get; } = new();
+
+    /// <summary>The cluster's id; none before it is founded.</summary>
+    public ClusterId Cluster { get; private set; }
+
+    /// <summary>The founding members; must not be used before the founding.</summary>
+    public Configuration Founders
+    {
+        get => _founders ?? throw new InvalidOperationException("there is no cluster yet");
+        private set => _founders = value;
+    }
+
+    /// <summary>Every machine that ever existed, ordered by number.</summary>
+    public IReadOnlyList<SimulatedMachine> Machines => _machines;
+
+    /// <summary>The machines that may run: members, and former members that do not know of their removal.</summary>
+    public IReadOnlyList<SimulatedMachine> Present => [.. _machines.Where(machine => machine.MayRun)];
+
+    /// <summary>True in the second phase: no new faults.</summary>
+    public bool IsHealed { get; protected set; }
+
+    public static string NameOf(int number) => string.Create(CultureInfo.InvariantCulture, $"n{number}");
+
+    public static string AddressOf(int number) => string.Create(CultureInfo.InvariantCulture, $"machine-{number}:1");
+
+    /// <summary>The machine that is that member; null if there never was one.</summary>
+    public SimulatedMachine? Machine(NodeId id) => _byId.GetValueOrDefault(id);
+
+    /// <summary>A running machine; null if there is none.</summary>
+    public SimulatedMachine? DrawUp(RandomStream random)
+    {
+        List<SimulatedMachine> up = [.. _machines.Where(machine => machine.IsUp)];
+        return up.Count == 0 ? null : up[random.Below(up.Count)];
+    }
+
+    /// <summary>Adds a machine with an empty disk, which belongs to no cluster yet.</summary>
+    /// <param name="name">Its name; null for an unused one.</param>
+    /// <param name="address">Where peers reach it; null for a new address.</param>
+    public SimulatedMachine AddMachine(string? name = null, string? address = null)
+    {
+        SimulatedMachine machine = new(this, _machines.Count + 1, name, address);
+        _machines.Add(machine);
+        return machine;
+    }
+
+    /// <summary>From now on this machine is the member that its identity names.</summary>
+    public void Admit(SimulatedMachine machine, NodeIdentity identity)
+    {
+        machine.WriteFirstIdentity(identity);
+        OnJoined(machine);
+        Register(identity.Node, machine);
+        machine.Start();
+    }
+
+    /// <summary>The cluster exists from now on.</summary>
+    public void Found(Configuration founders, ClusterId cluster)
+    {
+        Founders = founders;
+        Cluster = cluster;
+        OnBootstrapped();
+    }
+
+    /// <summary>From now on this machine is the founder that its own disk names.</summary>
+    public void AdmitFounder(SimulatedMachine machine, NodeIdentity identity)
+    {
+        machine.SpeakFor(identity);
+        Register(identity.Node, machine);
+        machine.Start();
+    }
+
+    /// <summary>A founder is lost before it ever ran as a member: its id is never given out again.</summary>
+    public void LoseFounder(SimulatedMachine machine, NodeId id)
+    {
+        machine.LoseAs(id);
+        Register(id, machine);
+    }
+
+    /// <summary>Starts a process under the faults of its disk; false if they prevented it.</summary>
+    public abstract bool TryBoot(SimulatedMachine machine, Action boot);
+
+    /// <summary>Runs a step of a process under the faults of its disk; false if that ended the process.</summary>
+    public abstract bool TryRun(SimulatedMachine machine, Action work);
+
+    /// <summary>Runs one iteration of a machine's event loop; false if that ended the process.</summary>
+    public abstract bool TryRunLoop(SimulatedMachine machine);
+
+    /// <summary>Called when a starting node has read its disk.</summary>
+    public abstract void OnRecovered(NodeId id, RecoveredNode recovered);
+
+    /// <summary>Called when a process has started.</summary>
+    public abstract void OnStarted(SimulatedMachine machine);
+
+    /// <summary>Called when a process has ended.</summary>
+    public abstract void OnEnded(SimulatedMachine machine);
+
+    /// <summary>Hands a frame from the network to a machine.</summary>
+    protected abstract void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame);
+
+    /// <summary>Called when the cluster has bootstrapped.</summary>
+    protected abstract void OnBootstrapped();
+
+    /// <summary>Called when a machine with an empty disk has become a member.</summary>
+    protected abstract void OnJoined(SimulatedMachine machine);
+
+    private void Register(NodeId id, SimulatedMachine machine) => Require.That(_byId.TryAdd(id, machine), $"two machines were given the id {id}");
+}

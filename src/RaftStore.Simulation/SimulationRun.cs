@@ -1,0 +1,279 @@
+using RaftStore.Node;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Recovery;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Bootstrap;
+using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+
+namespace RaftStore.Simulation;
+
+/// <summary>One run: machines, network, clients and nemesis on one event heap. The first phase has faults, and only safety is required. Then everything is
+/// healed: every pending request must finish, and all states must converge.</summary>
+internal sealed class SimulationRun : World
+{
+    private const long MaxHealedUs = 60_000_000;
+
+    private readonly ClusterInvariants _invariants;
+    private readonly Workload _workload;
+    private readonly Nemesis _nemesis;
+    private readonly MembershipWorks _membership;
+    private readonly Deceiver _deceiver;
+    private readonly StateForger _forger;
+    private readonly BackupTaker _backups;
+    private readonly DiskTrouble _disks;
+    private readonly Intruder _intruder;
+    private readonly DamageRules _damage;
+    private readonly OlderCopyRules _olderCopies;
+
+    // Null if the initial members know each other from the start.
+    private readonly Founding? _founding;
+
+    public SimulationRun(ulong seed, FaultProfile profile, Action<string>? listener)
+        : base(seed, profile, listener)
+    {
+        _invariants = new ClusterInvariants(this);
+        _workload = new Workload(this, _invariants);
+        _nemesis = new Nemesis(this);
+        _membership = new MembershipWorks(this, _invariants);
+        _deceiver = new Deceiver(this, _membership);
+        _forger = new StateForger(this, _membership, _workload);
+        _backups = new BackupTaker(this, _workload);
+        _disks = new DiskTrouble(this, _membership, _invariants);
+        _intruder = new Intruder(this);
+        _damage = new DamageRules(this);
+        _olderCopies = new OlderCopyRules(this);
+        Network.Sent = _invariants.FrameSent;
+        if (profile.Discovery is { } hindered)
+        {
+            _founding = new Founding(this, _membership, hindered);
+            return;
+        }
+
+        Found(InitialCluster.Create(Enumerable.Range(1, profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
+        foreach (Member founder in Founders.Voters)
+        {
+            AddMachine(founder.Name);
+        }
+    }
+
+    public WorkloadCounts Counts => _workload.Counts;
+
+    /// <summary>Runs both phases, after the founding if there is one.</summary>
+    /// <param name="faultyMs">Length of the first phase in virtual milliseconds.</param>
+    public void Run(long faultyMs)
+    {
+        _founding?.Run(RunUntil);
+        foreach (Member founder in _founding is null ? Founders.Voters : [])
+        {
+            Admit(Machines[(int)founder.Id.Value - 1], new NodeIdentity(Cluster, founder.Id, founder.Name, BootstrapPhase.Formed, Founders));
+        }
+
+        _workload.Start();
+        new Chronicle(this, _workload).Start();
+        _nemesis.Start();
+        _membership.Start();
+        _deceiver.Start();
+        _forger.Start();
+        _backups.Start();
+        _disks.Start();
+        _damage.Start();
+        _intruder.Start();
+        long healMs = Events.NowMs + faultyMs;
+        RunUntil(() => Events.NowMs >= healMs);
+        Heal();
+        long endUs = Events.NowUs + MaxHealedUs;
+        RunUntil(() => Events.NowUs >= endUs || (_workload.IsFinished && PendingWork().Length == 0));
+        _workload.CheckHistory();
+        Require.That(_workload.IsFinished && PendingWork().Length == 0,
+            $"the cluster has not converged a minute after everything was healed: {PendingWork()}, {string.Join("; ", Machines.Select(Describe))}");
+        _invariants.Model.CheckAnswers();
+        _workload.FinishWatches();
+        _invariants.CheckDisks();
+        SeeFrames(Network.Counts);
+    }
+
+    public override bool TryBoot(SimulatedMachine machine, Action boot) => _disks.Start(machine, boot);
+
+    public override bool TryRun(SimulatedMachine machine, Action work) => _disks.Run(machine, work);
+
+    public override bool TryRunLoop(SimulatedMachine machine)
+    {
+        if (!_disks.RunPump(machine))
+        {
+            return false;
+        }
+
+        _invariants.Corruption.AfterPump(machine);
+        _invariants.AfterPump(machine);
+        _workload.AfterPump(machine);
+        _membership.AfterPump(machine);
+        _backups.AfterPump(machine);
+        return true;
+    }
+
+    public override void OnRecovered(NodeId id, RecoveredNode recovered) => _invariants.Recovered(id, recovered);
+
+    public override void OnStarted(SimulatedMachine machine) => _invariants.Started(machine);
+
+    public override void OnEnded(SimulatedMachine machine)
+    {
+        _workload.MachineEnded(machine);
+        _membership.MachineEnded(machine);
+        _backups.MachineEnded(machine);
+    }
+
+    protected override void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
+    {
+        if (Machine(to) is not { } machine)
+        {
+            return;
+        }
+
+        _olderCopies.Arrives(machine, from, channel, frame);
+        if (machine.Replica is { } replica)
+        {
+            frame = _deceiver.Pass(machine, from, channel, frame);
+            machine.Receive(from, channel, frame);
+            if (replica.Status.AppliedConfiguration.WasRemoved(from))
+            {
+                _invariants.HeardRemoved(to, from, channel, frame);
+            }
+        }
+    }
+
+    protected override void OnBootstrapped() => _invariants.Founded();
+
+    protected override void OnJoined(SimulatedMachine machine) => _founding?.Joined(machine);
+
+    private static string Describe(SimulatedMachine machine) => machine.Replica is not { } replica
+        ? $"{machine.Name} ({machine.Id}) is {(machine.IsWiped ? "wiped" : machine.HasLeft ? "removed" : machine.IsDark ? "dark" : "down")}"
+        : $"{machine.Id} {replica.Core.Role} of term {replica.Core.Term}, log up to {replica.Core.LastEntry}, durable {replica.Core.DurableIndex}, commit "
+            + $"{replica.Core.CommitIndex}, applied {replica.View?.AppliedIndex}{(replica.Status.HasLogSpace ? "" : ", log full")}";
+
+    /// <summary>What the cluster is still waiting for, in a few words; empty if it has settled.</summary>
+    private string PendingWork()
+    {
+        if (_founding is { IsFinished: false })
+        {
+            return "a machine is still looking for the cluster";
+        }
+
+        if (!_membership.IsFinished)
+        {
+            return "a caller is still waiting for a membership change";
+        }
+
+        if (Machines.Any(machine => machine.Replica?.Status.Divergence is not null))
+        {
+            return "a machine is quarantined";
+        }
+
+        (long index, Configuration members) = _invariants.CommittedConfiguration;
+        if (members.IsJoint)
+        {
+            return $"the joint configuration of entry {index} has not ended";
+        }
+
+        foreach (Member learner in members.Learners)
+        {
+            if (learner.PromotesItself && Machine(learner.Id) is { MayRun: true })
+            {
+                return $"learner {learner.Id} is not promoted";
+            }
+        }
+
+        SimulatedMachine? first = null;
+        foreach (SimulatedMachine machine in Machines)
+        {
+            if (!machine.MayRun)
+            {
+                continue;
+            }
+
+            if (!members.IsMember(machine.Id))
+            {
+                return $"{machine.Id} was removed but does not know it";
+            }
+
+            first ??= machine;
+            if (machine.Replica is not { View: { } view } replica || first.Replica is not { View: { } firstView } other
+                || view.AppliedIndex != firstView.AppliedIndex || view.Hash != firstView.Hash || replica.Status.CommitIndex != other.Status.CommitIndex)
+            {
+                return $"{first.Id} and {machine.Id} differ";
+            }
+        }
+
+        return string.Empty;
+    }
+
+    private void SeeFrames(NetworkCounts counts)
+    {
+        Coverage.Hit("frame lost", counts.Lost);
+        Coverage.Hit("frame arrived twice", counts.Replayed);
+        Coverage.Hit("frame stopped by a cut", counts.Cut);
+        Coverage.Hit("frame vanished in a half-open connection", counts.Vanished);
+        Coverage.Hit("frame waited for a narrow link", counts.Queued);
+        Coverage.Hit("frame refused by a full queue", counts.Refused);
+        Coverage.Hit("frame overtook one of an older connection", counts.Overtook);
+    }
+
+    private void RunUntil(Func<bool> isOver)
+    {
+        while (!isOver())
+        {
+            if (!Events.Step())
+            {
+                throw new SimulationFailureException("no event is left: the cluster is stuck");
+            }
+        }
+    }
+
+    // Some machines stay broken in the second phase. The members in force must do without them.
+    private void Heal()
+    {
+        IReadOnlyList<SimulatedMachine> broken = _membership.Budget.DrawBrokenForGood();
+        IsHealed = true;
+        Coverage.Hit("healed except for some machines", broken.Count > 0 ? 1 : 0);
+        Trace.Tell(broken.Count == 0
+            ? "everything is healed" : $"everything is healed except {string.Join(", ", broken.Select(machine => machine.Name))}, which will stay off");
+        Network.Heal();
+        Network.Faults = NetworkFaults.None;
+        _founding?.Heal();
+        foreach (SimulatedMachine machine in broken)
+        {
+            machine.GoDark();
+        }
+
+        foreach (SimulatedMachine machine in Present)
+        {
+            if (machine.IsPaused)
+            {
+                machine.Resume();
+            }
+
+            machine.Disk.CutPowerAfter(-1);
+            machine.Disk.FailAfter(-1);
+            machine.Disk.CapacityBytes = long.MaxValue;
+            if (machine.IsUp && machine.Disk.HasGivenUp)
+            {
+                // A process that was paused may not have noticed yet. It would end at its next write, and nobody restarts it after the healing.
+                machine.Kill("its file system has to be mounted again");
+            }
+
+            if (!machine.IsUp)
+            {
+                machine.Start();
+            }
+        }
+
+        _workload.Finish();
+    }
+}

@@ -1,0 +1,20 @@
+using System.Runtime.InteropServices;
+
+namespace RaftStore.Simulation.Tracing;
+
+/// <summary>Counts how often a run reached each coverage point. If many runs never reach one, they test less than we think.</summary>
+internal sealed class Coverage
+{
+    private readonly Dictionary<string, long> _hits = new(StringComparer.Ordinal);
+
+    /// <summary>The points that were reached, with their counts, ordered by name.</summary>
+    public IReadOnlyDictionary<string, long> Hits => new SortedDictionary<string, long>(_hits, StringComparer.Ordinal);
+
+    public void Hit(string point, long times = 1)
+    {
+        if (times > 0)
+        {
+            CollectionsMarshal.GetValueRefOrAddDefault(_hits, point, out _) += times;
+        }
+    }
+}

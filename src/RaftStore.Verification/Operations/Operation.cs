@@ -1,0 +1,99 @@
+namespace RaftStore.Verification.Operations;
+
+/// <summary>The kind of request.</summary>
+public enum OperationKind
+{
+    /// <summary>Reads one key, now or at a past revision.</summary>
+    Get,
+
+    /// <summary>Writes one key.</summary>
+    Put,
+
+    /// <summary>Deletes one key.</summary>
+    Delete,
+
+    /// <summary>Reads every key of a range, now or at a past revision.</summary>
+    Range,
+
+    /// <summary>Deletes every key of a range in one revision.</summary>
+    DeleteRange,
+}
+
+/// <summary>What the client knows about the outcome.</summary>
+public enum OperationOutcome
+{
+    /// <summary>It was answered. That includes a write whose condition failed: the answer says what it saw.</summary>
+    Ok,
+
+    /// <summary>It certainly changed nothing, and its answer proves nothing.</summary>
+    NotApplied,
+
+    /// <summary>It may have taken effect, may do so at any later time, or may never do so. Requests still in progress at the end count as unknown.</summary>
+    Unknown,
+}
+
+/// <summary>A key as a range read showed it.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Value">Its value.</param>
+/// <param name="ModRevision">The revision that wrote it; -1 if the answer did not say.</param>
+public readonly record struct ReadItem(string Key, string Value, long ModRevision);
+
+/// <summary>A client's request and its outcome. Immutable.</summary>
+/// <remarks>
+/// Keys and values are compared ordinally. Every write to a key must use a new value, so that a read shows whose write it saw. Revisions are the store's; -1
+/// means unknown, and then less can be checked.
+/// </remarks>
+public sealed record Operation
+{
+    /// <summary>The client. A client has one request in progress at a time, but nothing here depends on that.</summary>
+    public required int Client { get; init; }
+
+    /// <summary>The kind of request.</summary>
+    public required OperationKind Kind { get; init; }
+
+    /// <summary>The key; for a range its first key, inclusive.</summary>
+    public required string Key { get; init; }
+
+    /// <summary>For a range: its end, exclusive; null for no end. A page that was cut short ends right after its last key.</summary>
+    public string? End { get; init; }
+
+    /// <summary>When the request was sent, in any unit of a monotonic clock.</summary>
+    public required long InvokedAt { get; init; }
+
+    /// <summary>When the answer arrived, on the same clock; meaningless if the outcome is unknown.</summary>
+    public long AnsweredAt { get; init; } = long.MaxValue;
+
+    /// <summary>The outcome.</summary>
+    public required OperationOutcome Outcome { get; init; }
+
+    /// <summary>The value that a put writes or a get found; null if the key did not exist.</summary>
+    public string? Value { get; init; }
+
+    /// <summary>The condition of a write.</summary>
+    public Precondition Condition { get; init; }
+
+    /// <summary>For an answered write: whether it changed the store. False if the condition failed, and for a deletion that found nothing.</summary>
+    public bool Changed { get; init; }
+
+    /// <summary>The revision that a write created; for other operations, the store's revision in the answer. -1 if unknown.</summary>
+    public long Revision { get; init; } = -1;
+
+    /// <summary>For a get and a failed condition: the revision that last wrote the key; 0 if the key did not exist, -1 if unknown.</summary>
+    public long ModRevision { get; init; } = -1;
+
+    /// <summary>For a read of the past: the requested revision; -1 for a read of the present.</summary>
+    public long AtRevision { get; init; } = -1;
+
+    /// <summary>For a range read: the keys it returned, in any order.</summary>
+    public IReadOnlyList<ReadItem> Items { get; init; } = [];
+
+    /// <summary>Whether it can change the store.</summary>
+    public bool IsWrite => Kind is OperationKind.Put or OperationKind.Delete or OperationKind.DeleteRange;
+
+    /// <summary>Whether it can involve more than one key.</summary>
+    public bool IsRange => Kind is OperationKind.Range or OperationKind.DeleteRange;
+
+    /// <summary>Whether it involves this key.</summary>
+    public bool Covers(string key) =>
+        IsRange ? string.CompareOrdinal(key, Key) >= 0 && (End is null || string.CompareOrdinal(key, End) < 0) : key == Key;
+}

@@ -1,0 +1,53 @@
+namespace RaftStore.Verification.Operations;
+
+/// <summary>What must be true of a key when a write takes effect, or the write is refused.</summary>
+public readonly record struct Precondition
+{
+    private readonly Kinds _kind;
+
+    private Precondition(Kinds kind, long revision = -1)
+    {
+        _kind = kind;
+        Revision = revision;
+    }
+
+    private enum Kinds
+    {
+        None,
+        Absent,
+        Exists,
+        Revision,
+    }
+
+    /// <summary>No condition.</summary>
+    public static Precondition None => default;
+
+    /// <summary>The key does not exist.</summary>
+    public static Precondition IfAbsent => new(Kinds.Absent, 0);
+
+    /// <summary>The key exists.</summary>
+    public static Precondition IfExists => new(Kinds.Exists);
+
+    /// <summary>The requested revision; 0 for "absent", otherwise meaningless.</summary>
+    public long Revision { get; }
+
+    /// <summary>True if there is no condition.</summary>
+    public bool IsNone => _kind == Kinds.None;
+
+    /// <summary>The key must not exist.</summary>
+    public bool IsAbsent => _kind == Kinds.Absent;
+
+    /// <summary>The key must exist, whatever its revision.</summary>
+    public bool IsExists => _kind == Kinds.Exists;
+
+    /// <summary>The last write of the key must be <see cref="Revision"/>.</summary>
+    public bool IsRevision => _kind == Kinds.Revision;
+
+    /// <summary>The last write of the key must be this revision; 0 means that the key must not exist.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
+    public static Precondition IfRevision(long revision)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(revision);
+        return revision == 0 ? IfAbsent : new Precondition(Kinds.Revision, revision);
+    }
+}
