@@ -12,7 +12,7 @@ switch (args)
     case ["--until-failure", _, ..]:
         return UntilFailure.Run(args[1..], Console.Out);
     case ["--speed"]:
-        return Speed.Run(1, Speed.DefaultSeeds, Console.Out);
+        return SpeedBenchmark.Run(1, SpeedBenchmark.DefaultSeeds, Console.Out);
 }
 
 Dictionary<string, ulong> numbers = [];
@@ -38,12 +38,12 @@ for (int i = 0; i < args.Length; i += 2)
 
 if (numbers.TryGetValue("--seed", out ulong seed))
 {
-    return numbers.Count == 1 ? Story.Tell(seed, Console.Out) : Refuse("--seed is for a single run");
+    return numbers.Count == 1 ? TracePrinter.Print(seed, Console.Out) : Refuse("--seed is for a single run");
 }
 
 ulong runs = numbers.GetValueOrDefault("--seeds", DefaultRuns);
 return runs > 0
-    ? Batch.Run(numbers.GetValueOrDefault("--first", 1UL), runs, Console.Out, Console.Error, "scripts/simulate.sh --seed")
+    ? SeedBatch.Run(numbers.GetValueOrDefault("--first", 1UL), runs, Console.Out, Console.Error, "scripts/simulate.sh --seed")
     : Refuse("--seeds must be at least 1");
 
 static int Refuse(string why)

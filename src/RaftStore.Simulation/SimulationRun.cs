@@ -24,17 +24,17 @@ internal sealed class SimulationRun : World
     private readonly ClusterInvariants _invariants;
     private readonly Workload _workload;
     private readonly Nemesis _nemesis;
-    private readonly MembershipWorks _membership;
-    private readonly Deceiver _deceiver;
-    private readonly StateForger _forger;
-    private readonly BackupTaker _backups;
-    private readonly DiskTrouble _disks;
-    private readonly Intruder _intruder;
-    private readonly DamageRules _damage;
-    private readonly OlderCopyRules _olderCopies;
+    private readonly MembershipWorkload _membership;
+    private readonly HashFault _hashFault;
+    private readonly StateFault _stateFault;
+    private readonly BackupClient _backups;
+    private readonly DiskFault _disks;
+    private readonly MessageFault _messageFault;
+    private readonly DamageInvariants _damage;
+    private readonly StaleDiskInvariants _olderCopies;
 
     // Null if the initial members know each other from the start.
-    private readonly Founding? _founding;
+    private readonly SimulatedBootstrap? _bootstrap;
 
     public SimulationRun(ulong seed, FaultProfile profile, Action<string>? listener)
         : base(seed, profile, listener)
@@ -42,18 +42,18 @@ internal sealed class SimulationRun : World
         _invariants = new ClusterInvariants(this);
         _workload = new Workload(this, _invariants);
         _nemesis = new Nemesis(this);
-        _membership = new MembershipWorks(this, _invariants);
-        _deceiver = new Deceiver(this, _membership);
-        _forger = new StateForger(this, _membership, _workload);
-        _backups = new BackupTaker(this, _workload);
-        _disks = new DiskTrouble(this, _membership, _invariants);
-        _intruder = new Intruder(this);
-        _damage = new DamageRules(this);
-        _olderCopies = new OlderCopyRules(this);
+        _membership = new MembershipWorkload(this, _invariants);
+        _hashFault = new HashFault(this, _membership);
+        _stateFault = new StateFault(this, _membership, _workload);
+        _backups = new BackupClient(this, _workload);
+        _disks = new DiskFault(this, _membership, _invariants);
+        _messageFault = new MessageFault(this);
+        _damage = new DamageInvariants(this);
+        _olderCopies = new StaleDiskInvariants(this);
         Network.Sent = _invariants.FrameSent;
         if (profile.Discovery is { } hindered)
         {
-            _founding = new Founding(this, _membership, hindered);
+            _bootstrap = new SimulatedBootstrap(this, _membership, hindered);
             return;
         }
 
@@ -70,22 +70,22 @@ internal sealed class SimulationRun : World
     /// <param name="faultyMs">Length of the first phase in virtual milliseconds.</param>
     public void Run(long faultyMs)
     {
-        _founding?.Run(RunUntil);
-        foreach (Member founder in _founding is null ? Founders.Voters : [])
+        _bootstrap?.Run(RunUntil);
+        foreach (Member founder in _bootstrap is null ? Founders.Voters : [])
         {
             Admit(Machines[(int)founder.Id.Value - 1], new NodeIdentity(Cluster, founder.Id, founder.Name, BootstrapPhase.Formed, Founders));
         }
 
         _workload.Start();
-        new Chronicle(this, _workload).Start();
+        new ProgressTracer(this, _workload).Start();
         _nemesis.Start();
         _membership.Start();
-        _deceiver.Start();
-        _forger.Start();
+        _hashFault.Start();
+        _stateFault.Start();
         _backups.Start();
         _disks.Start();
         _damage.Start();
-        _intruder.Start();
+        _messageFault.Start();
         long healMs = Events.NowMs + faultyMs;
         RunUntil(() => Events.NowMs >= healMs);
         Heal();
@@ -94,10 +94,10 @@ internal sealed class SimulationRun : World
         _workload.CheckHistory();
         Require.That(_workload.IsFinished && PendingWork().Length == 0,
             $"the cluster has not converged a minute after everything was healed: {PendingWork()}, {string.Join("; ", Machines.Select(Describe))}");
-        _invariants.Model.CheckAnswers();
+        _invariants.Model.CheckResponses();
         _workload.FinishWatches();
         _invariants.CheckDisks();
-        SeeFrames(Network.Counts);
+        CoverFrames(Network.Counts);
     }
 
     public override bool TryBoot(SimulatedMachine machine, Action boot) => _disks.Start(machine, boot);
@@ -106,16 +106,16 @@ internal sealed class SimulationRun : World
 
     public override bool TryRunLoop(SimulatedMachine machine)
     {
-        if (!_disks.RunPump(machine))
+        if (!_disks.RunLoop(machine))
         {
             return false;
         }
 
-        _invariants.Corruption.AfterPump(machine);
-        _invariants.AfterPump(machine);
-        _workload.AfterPump(machine);
-        _membership.AfterPump(machine);
-        _backups.AfterPump(machine);
+        _invariants.Corruption.AfterIteration(machine);
+        _invariants.AfterIteration(machine);
+        _workload.AfterIteration(machine);
+        _membership.AfterIteration(machine);
+        _backups.AfterIteration(machine);
         return true;
     }
 
@@ -140,7 +140,7 @@ internal sealed class SimulationRun : World
         _olderCopies.Arrives(machine, from, channel, frame);
         if (machine.Replica is { } replica)
         {
-            frame = _deceiver.Pass(machine, from, channel, frame);
+            frame = _hashFault.Pass(machine, from, channel, frame);
             machine.Receive(from, channel, frame);
             if (replica.Status.AppliedConfiguration.WasRemoved(from))
             {
@@ -149,19 +149,19 @@ internal sealed class SimulationRun : World
         }
     }
 
-    protected override void OnBootstrapped() => _invariants.Founded();
+    protected override void OnBootstrapped() => _invariants.Bootstrapped();
 
-    protected override void OnJoined(SimulatedMachine machine) => _founding?.Joined(machine);
+    protected override void OnJoined(SimulatedMachine machine) => _bootstrap?.Joined(machine);
 
     private static string Describe(SimulatedMachine machine) => machine.Replica is not { } replica
-        ? $"{machine.Name} ({machine.Id}) is {(machine.IsWiped ? "wiped" : machine.HasLeft ? "removed" : machine.IsDark ? "dark" : "down")}"
+        ? $"{machine.Name} ({machine.Id}) is {(machine.IsWiped ? "wiped" : machine.HasLeft ? "removed" : machine.IsOffForGood ? "dark" : "down")}"
         : $"{machine.Id} {replica.Core.Role} of term {replica.Core.Term}, log up to {replica.Core.LastEntry}, durable {replica.Core.DurableIndex}, commit "
             + $"{replica.Core.CommitIndex}, applied {replica.View?.AppliedIndex}{(replica.Status.HasLogSpace ? "" : ", log full")}";
 
     /// <summary>What the cluster is still waiting for, in a few words; empty if it has settled.</summary>
     private string PendingWork()
     {
-        if (_founding is { IsFinished: false })
+        if (_bootstrap is { IsFinished: false })
         {
             return "a machine is still looking for the cluster";
         }
@@ -214,7 +214,7 @@ internal sealed class SimulationRun : World
         return string.Empty;
     }
 
-    private void SeeFrames(NetworkCounts counts)
+    private void CoverFrames(NetworkCounts counts)
     {
         Coverage.Hit("frame lost", counts.Lost);
         Coverage.Hit("frame arrived twice", counts.Replayed);
@@ -239,17 +239,17 @@ internal sealed class SimulationRun : World
     // Some machines stay broken in the second phase. The members in force must do without them.
     private void Heal()
     {
-        IReadOnlyList<SimulatedMachine> broken = _membership.Budget.DrawBrokenForGood();
+        IReadOnlyList<SimulatedMachine> broken = _membership.Budget.DrawPermanentFailures();
         IsHealed = true;
         Coverage.Hit("healed except for some machines", broken.Count > 0 ? 1 : 0);
-        Trace.Tell(broken.Count == 0
+        Trace.Print(broken.Count == 0
             ? "everything is healed" : $"everything is healed except {string.Join(", ", broken.Select(machine => machine.Name))}, which will stay off");
         Network.Heal();
         Network.Faults = NetworkFaults.None;
-        _founding?.Heal();
+        _bootstrap?.Heal();
         foreach (SimulatedMachine machine in broken)
         {
-            machine.GoDark();
+            machine.PowerOffForGood();
         }
 
         foreach (SimulatedMachine machine in Present)

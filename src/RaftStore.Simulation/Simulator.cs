@@ -9,11 +9,11 @@ namespace RaftStore.Simulation;
 /// <param name="TraceHash">Equal for equal runs, in any process.</param>
 /// <param name="Profile">The faults that the seed drew.</param>
 /// <param name="Counts">How the clients' requests ended.</param>
-/// <param name="Sightings">How often each rare situation occurred.</param>
+/// <param name="CoverageHits">How often each rare situation occurred.</param>
 /// <param name="VirtualMs">The length of the run in virtual milliseconds.</param>
 /// <param name="Failure">The broken rule and the end of the story; null if all rules held.</param>
 public sealed record SimulationResult(ulong Seed, string TraceHash, FaultProfile Profile, WorkloadCounts Counts, IReadOnlyDictionary<string,
-    long> Sightings, long VirtualMs, string? Failure)
+    long> CoverageHits, long VirtualMs, string? Failure)
 {
     /// <summary>The time and the broken rule alone; null if all rules held.</summary>
     public string? BrokenRule { get; init; }

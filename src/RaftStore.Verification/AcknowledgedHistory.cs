@@ -8,7 +8,7 @@ public sealed class AcknowledgedHistory
     private readonly Lock _lock = new();
     private readonly List<Write> _writes = [];
     private readonly List<Read> _reads = [];
-    private long _revisionAnswered;
+    private long _revisionObserved;
 
     /// <summary>The number of operations recorded with a known outcome.</summary>
     public int Count
@@ -28,7 +28,7 @@ public sealed class AcknowledgedHistory
     {
         lock (_lock)
         {
-            return _revisionAnswered;
+            return _revisionObserved;
         }
     }
 
@@ -41,7 +41,7 @@ public sealed class AcknowledgedHistory
         lock (_lock)
         {
             _writes.Add(new Write(key, value, revision, begun));
-            _revisionAnswered = Math.Max(_revisionAnswered, revision);
+            _revisionObserved = Math.Max(_revisionObserved, revision);
         }
     }
 
@@ -59,12 +59,12 @@ public sealed class AcknowledgedHistory
     /// <param name="modRevision">The revision of that value; 0 if the key did not exist.</param>
     /// <param name="storeRevision">The store's revision in the answer.</param>
     /// <param name="begun">The result of <see cref="Begin"/> before the request was sent.</param>
-    public void ReadAnswered(string key, string? value, long modRevision, long storeRevision, long begun)
+    public void ReadCompleted(string key, string? value, long modRevision, long storeRevision, long begun)
     {
         lock (_lock)
         {
             _reads.Add(new Read(key, value, modRevision, storeRevision, begun));
-            _revisionAnswered = Math.Max(_revisionAnswered, storeRevision);
+            _revisionObserved = Math.Max(_revisionObserved, storeRevision);
         }
     }
 
@@ -75,7 +75,7 @@ public sealed class AcknowledgedHistory
         lock (_lock)
         {
             List<string> violations = [];
-            CheckOrderOfAnswers(violations);
+            CheckResponseOrder(violations);
             ILookup<string, Write> writes = _writes.ToLookup(write => write.Key, StringComparer.Ordinal);
             foreach (IGrouping<string, Read> reads in _reads.GroupBy(read => read.Key, StringComparer.Ordinal))
             {
@@ -93,7 +93,7 @@ public sealed class AcknowledgedHistory
         }
     }
 
-    private void CheckOrderOfAnswers(List<string> violations)
+    private void CheckResponseOrder(List<string> violations)
     {
         foreach (Write write in _writes)
         {

@@ -15,10 +15,10 @@ public sealed record CheckOptions
     public TimeSpan Time { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>How long shortening one violation may take. Zero leaves it as found.</summary>
-    public TimeSpan ShorteningTime { get; init; } = TimeSpan.FromSeconds(20);
+    public TimeSpan ShrinkTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>Maximum steps of one attempt at shortening.</summary>
-    public long MaxShorteningSteps { get; init; } = 2_000_000;
+    public long MaxShrinkSteps { get; init; } = 2_000_000;
 
     /// <summary>Maximum number of reported violations.</summary>
     public int MaxViolations { get; init; } = 20;

@@ -12,11 +12,11 @@ internal sealed class HistoryCheck
     private readonly IReadOnlyList<Operation> _history;
     private readonly CheckOptions _options;
     private readonly Stopwatch _clock = Stopwatch.StartNew();
-    private readonly AnsweredRevisions _revisions;
+    private readonly ObservedRevisions _revisions;
     private readonly Dictionary<string, KeyFacts> _keys = new(StringComparer.Ordinal);
     private readonly List<Violation> _violations = [];
     private readonly List<string> _givenUp = [];
-    private readonly Ranges _ranges;
+    private readonly RangeChecker _ranges;
     private long _steps;
     private int _pruned;
 
@@ -24,14 +24,14 @@ internal sealed class HistoryCheck
     {
         _history = history;
         _options = options;
-        _revisions = new AnsweredRevisions(history);
+        _revisions = new ObservedRevisions(history);
         foreach (Operation operation in history)
         {
             Validate(operation);
             Add(operation);
         }
 
-        _ranges = new Ranges(history, _keys, _revisions);
+        _ranges = new RangeChecker(history, _keys, _revisions);
     }
 
     private bool IsFull => _violations.Count >= _options.MaxViolations;
@@ -48,11 +48,11 @@ internal sealed class HistoryCheck
         {
             foreach (KeyEvent entry in facts.Events.Where(entry => entry.Seen is not null))
             {
-                facts.See(new Sighting(entry.Source, entry.Seen!, entry.SeenRevision));
+                facts.See(new Observation(entry.Source, entry.Seen!, entry.SeenRevision));
             }
         }
 
-        foreach ((string key, Contradiction contradiction) in _ranges.AddSightings().Take(_options.MaxViolations))
+        foreach ((string key, Contradiction contradiction) in _ranges.AddObservations().Take(_options.MaxViolations))
         {
             Report(key, contradiction);
         }
@@ -75,10 +75,10 @@ internal sealed class HistoryCheck
             throw new ArgumentException($"A put of '{operation.Key}' has no value.");
         }
 
-        if (operation.Outcome == OperationOutcome.Ok && operation.AnsweredAt < operation.InvokedAt)
+        if (operation.Outcome == OperationOutcome.Ok && operation.CompletedAt < operation.InvokedAt)
         {
             throw new ArgumentException(
-                $"An operation on '{operation.Key}' was answered at {operation.AnsweredAt}, before it was sent at {operation.InvokedAt}.");
+                $"An operation on '{operation.Key}' was answered at {operation.CompletedAt}, before it was sent at {operation.InvokedAt}.");
         }
     }
 
@@ -113,17 +113,17 @@ internal sealed class HistoryCheck
 
     private void CheckThatRevisionsAreUnique()
     {
-        Dictionary<long, (Operation Source, Operation Teller)> made = [];
+        Dictionary<long, (Operation Source, Operation Witness)> made = [];
         foreach (KeyFacts facts in _keys.Values)
         {
             foreach (KnownWrite write in facts.Known)
             {
                 Operation source = write.Event.Source;
-                if (!made.TryAdd(write.Revision, (source, facts.TellerOf(write))) && !ReferenceEquals(made[write.Revision].Source, source))
+                if (!made.TryAdd(write.Revision, (source, facts.WitnessOf(write))) && !ReferenceEquals(made[write.Revision].Source, source))
                 {
                     facts.Contradict(
-                        new Contradiction($"two writes made revision {write.Revision}", made[write.Revision].Source, made[write.Revision].Teller,
-                        source, facts.TellerOf(write)));
+                        new Contradiction($"two writes made revision {write.Revision}", made[write.Revision].Source, made[write.Revision].Witness,
+                        source, facts.WitnessOf(write)));
                 }
             }
         }
@@ -139,7 +139,7 @@ internal sealed class HistoryCheck
 
         if (facts.Disagreement is { } disagreement)
         {
-            ReportShortened(facts, disagreement);
+            ReportMinimal(facts, disagreement);
             return;
         }
 
@@ -147,7 +147,7 @@ internal sealed class HistoryCheck
         _pruned += problem.Pruned;
         if (problem.ShowsTheFuture)
         {
-            ReportShortened(facts, null);
+            ReportMinimal(facts, null);
             return;
         }
 
@@ -160,24 +160,24 @@ internal sealed class HistoryCheck
         }
         else if (end == SearchEnd.None)
         {
-            ReportShortened(facts, null);
+            ReportMinimal(facts, null);
         }
     }
 
     /// <summary>Reports the shortest piece that proves the fault.</summary>
     /// <param name="disagreement">A contradiction found without a search; it then provides the title.</param>
-    private void ReportShortened(KeyFacts facts, string? disagreement)
+    private void ReportMinimal(KeyFacts facts, string? disagreement)
     {
         if (IsFull)
         {
             return;
         }
 
-        Violation violation = new Shortening(facts.Key, _options).Shorten([.. facts.Events, .. facts.IsSettled ? _ranges.ReadsOf(facts.Key) : []]);
+        Violation violation = new Shrinker(facts.Key, _options).Shrink([.. facts.Events, .. facts.IsSettled ? _ranges.ReadsOf(facts.Key) : []]);
         _violations.Add(disagreement is null ? violation : violation with
         {
-            Title = Wording.Capitalised(disagreement),
-            Sentences = [.. violation.Sentences, Wording.Capitalised(disagreement) + "."],
+            Title = OperationFormatter.Capitalised(disagreement),
+            Sentences = [.. violation.Sentences, OperationFormatter.Capitalised(disagreement) + "."],
         });
     }
 
@@ -191,8 +191,8 @@ internal sealed class HistoryCheck
         }
 
         Operation[] piece = [.. contradiction.Piece.Distinct().OrderBy(operation => operation.InvokedAt)];
-        IEnumerable<string> sentences = piece.Select(operation => Wording.Tell(operation, _options.UnitsPerSecond))
-            .Append(Wording.Capitalised(contradiction.Title) + ".");
-        _violations.Add(new Violation(key, Wording.Capitalised(contradiction.Title), piece, [.. sentences], IsShortest: true));
+        IEnumerable<string> sentences = piece.Select(operation => OperationFormatter.Describe(operation, _options.UnitsPerSecond))
+            .Append(OperationFormatter.Capitalised(contradiction.Title) + ".");
+        _violations.Add(new Violation(key, OperationFormatter.Capitalised(contradiction.Title), piece, [.. sentences], IsShortest: true));
     }
 }

@@ -106,7 +106,7 @@ public sealed class CrashPointTests
             Answer answer = await node.Http.GetAsync(Name(key));
             if (answer.Outcome == Outcome.Done)
             {
-                history.ReadAnswered(Name(key), answer.Value, answer.ModRevision, answer.Revision, begun);
+                history.ReadCompleted(Name(key), answer.Value, answer.ModRevision, answer.Revision, begun);
             }
         }
     }

@@ -120,7 +120,7 @@ public sealed class ReadsInFlightTests
         Answer answer = await node.Http.GetAsync(Key);
         if (answer.Outcome == Outcome.Done)
         {
-            history.ReadAnswered(Key, answer.Value, answer.ModRevision, answer.Revision, begun);
+            history.ReadCompleted(Key, answer.Value, answer.ModRevision, answer.Revision, begun);
         }
 
         return answer.Outcome == Outcome.Done;

@@ -14,7 +14,7 @@ public sealed class ArgumentTests
     [InlineData("--seeds must be at least 1", "--seeds", "0")]
     public async Task Program_WrongArguments_SaysWhichAndWhereToLook(string expected, params string[] arguments)
     {
-        string program = Path.ChangeExtension(typeof(Story).Assembly.Location, ".dll");
+        string program = Path.ChangeExtension(typeof(TracePrinter).Assembly.Location, ".dll");
         using Process process = Process.Start(new ProcessStartInfo("dotnet", [program, .. arguments]) { RedirectStandardError = true })!;
         string said = await process.StandardError.ReadToEndAsync();
         await process.WaitForExitAsync();

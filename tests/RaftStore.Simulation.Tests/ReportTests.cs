@@ -17,7 +17,7 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Batch_SomeSeedsFail_NamesThemAndReturns6()
     {
-        int code = Batch.Run(5, 10, _output, _progress, "replay with --seed",
+        int code = SeedBatch.Run(5, 10, _output, _progress, "replay with --seed",
             seed => Made(seed, seed is 7 or 11 ? $"seed {seed}, at 3 ms: two lead" : null), CancellationToken.None);
 
         string[] lines = Lines();
@@ -31,17 +31,17 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Batch_AllHold_Returns0()
     {
-        Assert.Equal(0, Batch.Run(1, 4, _output, _progress, "replay with --seed", seed => Made(seed, null), CancellationToken.None));
+        Assert.Equal(0, SeedBatch.Run(1, 4, _output, _progress, "replay with --seed", seed => Made(seed, null), CancellationToken.None));
         Assert.StartsWith("every rule held in 4 runs: 60 virtual seconds in ", Lines()[^1], StringComparison.Ordinal);
     }
 
     [Fact]
     public void Batch_SituationNeverMet_NamesItAndReturns6()
     {
-        string unmet = Situations.Expected[3];
-        Dictionary<string, long> met = Situations.Expected.Where(situation => situation != unmet).ToDictionary(situation => situation, _ => 1L);
+        string unmet = CoveragePoints.Expected[3];
+        Dictionary<string, long> met = CoveragePoints.Expected.Where(situation => situation != unmet).ToDictionary(situation => situation, _ => 1L);
 
-        int code = Batch.Run(1, Situations.SeedsEnough, _output, _progress, "", seed => Made(seed, null) with { Sightings = met }, CancellationToken.None);
+        int code = SeedBatch.Run(1, CoveragePoints.MinSeeds, _output, _progress, "", seed => Made(seed, null) with { CoverageHits = met }, CancellationToken.None);
 
         Assert.Equal(6, code);
         Assert.Equal(["never occurred, although a fault exists to cause it: " + unmet],
@@ -54,7 +54,7 @@ public sealed class ReportTests : IDisposable
         using CancellationTokenSource cancelled = new();
         using ManualResetEventSlim isCancelled = new();
         int runs = 0;
-        Assert.Throws<OperationCanceledException>(() => Batch.Run(1, 1_000_000, _output, _progress, "", seed =>
+        Assert.Throws<OperationCanceledException>(() => SeedBatch.Run(1, 1_000_000, _output, _progress, "", seed =>
         {
             int run = Interlocked.Increment(ref runs);
             if (run == 3)
@@ -74,9 +74,9 @@ public sealed class ReportTests : IDisposable
     }
 
     [Fact]
-    public void Story_RuleBroken_NamesItAndReturns6()
+    public void TracePrinter_RuleBroken_NamesItAndReturns6()
     {
-        int code = Story.Tell(9, FaultProfile.Draw(9), _output, (_, listener) =>
+        int code = TracePrinter.Print(9, FaultProfile.Draw(9), _output, (_, listener) =>
         {
             listener("it happens");
             return Made(9, "all of the story again");

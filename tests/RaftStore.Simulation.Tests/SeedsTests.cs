@@ -22,10 +22,10 @@ public sealed class SeedsTests
         string failures = string.Join(Environment.NewLine, results.Where(result => result.Failure is not null).OrderBy(result => result.Seed)
             .Select(result => $"FAILED, replay with scripts/simulate.sh --seed {result.Seed}: {result.Failure}"));
         Assert.True(failures.Length == 0, failures);
-        string[] missing = [.. Situations.Expected.Where(situation => results.All(result => result.Sightings.GetValueOrDefault(situation) == 0))];
+        string[] missing = [.. CoveragePoints.Expected.Where(situation => results.All(result => result.CoverageHits.GetValueOrDefault(situation) == 0))];
         Assert.True(missing.Length == 0, string.Create(CultureInfo.InvariantCulture, $"never occurred in {Seeds} runs: {string.Join("; ", missing)}"));
 
-        Assert.Equal(0, results.Sum(result => result.Sightings.GetValueOrDefault("search for an order abandoned")));
+        Assert.Equal(0, results.Sum(result => result.CoverageHits.GetValueOrDefault("search for an order abandoned")));
         Assert.True(results.Sum(result => result.Counts.WritesApplied) > 1000, "hardly any write was applied");
         Assert.True(results.Sum(result => result.Counts.WritesUnknown) > 0, "no write had an unknown outcome");
     }

@@ -8,9 +8,9 @@ public sealed class AcknowledgedHistoryTests
     public void History_ReadsSeeNewestWrites_IsAccepted()
     {
         _history.WriteAcknowledged("k", "a", 1, _history.Begin());
-        _history.ReadAnswered("k", "a", 1, 1, _history.Begin());
+        _history.ReadCompleted("k", "a", 1, 1, _history.Begin());
         _history.WriteAcknowledged("k", null, 2, _history.Begin());
-        _history.ReadAnswered("k", null, 0, 2, _history.Begin());
+        _history.ReadCompleted("k", null, 0, 2, _history.Begin());
         _history.WriteAcknowledged("other", "b", 3, _history.Begin());
         Assert.Empty(_history.FindViolations());
         Assert.Equal(5, _history.Count);
@@ -20,7 +20,7 @@ public sealed class AcknowledgedHistoryTests
     public void AcknowledgedWrite_MissingInLaterRead_IsReported()
     {
         _history.WriteAcknowledged("k", "a", 1, 0);
-        _history.ReadAnswered("k", null, 0, 5, 1);
+        _history.ReadCompleted("k", null, 0, 5, 1);
         Assert.Contains("k was missing at revision 5, although a had been acknowledged at revision 1", Assert.Single(_history.FindViolations()),
             StringComparison.Ordinal);
     }
@@ -30,7 +30,7 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("k", "a", 1, 0);
         _history.WriteAcknowledged("k", "b", 2, 1);
-        _history.ReadAnswered("k", "a", 1, 2, 2);
+        _history.ReadCompleted("k", "a", 1, 2, 2);
         Assert.Contains("had a of revision 1 at revision 2, although b had been acknowledged", Assert.Single(_history.FindViolations()),
             StringComparison.Ordinal);
     }
@@ -40,7 +40,7 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("other", "x", 7, 0);
         long begun = _history.Begin();
-        _history.ReadAnswered("k", null, 0, 6, begun);
+        _history.ReadCompleted("k", null, 0, 6, begun);
         Assert.Contains("saw revision 6, although revision 7", Assert.Single(_history.FindViolations()), StringComparison.Ordinal);
     }
 
@@ -49,7 +49,7 @@ public sealed class AcknowledgedHistoryTests
     {
         long begun = _history.Begin();
         _history.WriteAcknowledged("k", "x", 7, 0);
-        _history.ReadAnswered("k", null, 0, 6, begun);
+        _history.ReadCompleted("k", null, 0, 6, begun);
         Assert.Empty(_history.FindViolations());
     }
 
@@ -74,8 +74,8 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("k", "a", 1, 0);
         _history.WriteUnknown("k", "b");
-        _history.ReadAnswered("k", "b", 2, 2, 1);
-        _history.ReadAnswered("k", "c", 3, 3, 2);
+        _history.ReadCompleted("k", "b", 2, 2, 1);
+        _history.ReadCompleted("k", "c", 3, 3, 2);
         Assert.Contains("had c of revision 3, which no write explains", Assert.Single(_history.FindViolations()), StringComparison.Ordinal);
     }
 
@@ -84,7 +84,7 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("k", "a", 1, 0);
         _history.WriteUnknown("k", null);
-        _history.ReadAnswered("k", null, 0, 2, 1);
+        _history.ReadCompleted("k", null, 0, 2, 1);
         Assert.Empty(_history.FindViolations());
     }
 }

@@ -37,7 +37,7 @@ public sealed class TwinTests
             CheckResult result = LinearizabilityChecker.Check(history);
             if (result.Verdict != (expected ? Verdict.Linearizable : Verdict.NotLinearizable))
             {
-                string told = string.Join('\n', history.Select(operation => Wording.Tell(operation, 0)));
+                string told = string.Join('\n', history.Select(operation => OperationFormatter.Describe(operation, 0)));
                 string found = string.Join('\n', result.Violations.Select(violation => violation.Text));
                 Assert.Fail($"seed {seed}: {result.Verdict}, and by definition {expected}\n{told}\n\n{found}");
             }
@@ -58,7 +58,7 @@ public sealed class TwinTests
                 && (operation.Changed || operation.Outcome == OperationOutcome.Unknown))
             .Select(operation => operation with { Outcome = OperationOutcome.Unknown, Changed = false, Revision = -1, ModRevision = -1 });
         Assert.True(violation.IsShortest && !NaiveChecker.IsLinearizable([.. violation.Piece, .. others]),
-            $"seed {seed}\n{string.Join('\n', history.Select(operation => Wording.Tell(operation, 0)))}\n\n{violation.Text}");
+            $"seed {seed}\n{string.Join('\n', history.Select(operation => OperationFormatter.Describe(operation, 0)))}\n\n{violation.Text}");
     }
 
     private static void Tamper(List<Operation> history, Random random)
@@ -88,5 +88,5 @@ public sealed class TwinTests
     }
 
     private static Operation Moved(Operation operation, int by)
-        => operation with { InvokedAt = operation.InvokedAt + by, AnsweredAt = operation.AnsweredAt + by };
+        => operation with { InvokedAt = operation.InvokedAt + by, CompletedAt = operation.CompletedAt + by };
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using RaftStore.Kv;
 using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;
 using RaftStore.Verification;
 using RaftStore.Verification.Operations;
@@ -33,7 +34,7 @@ internal sealed class ClientHistory(World world)
         Kind = OperationKind.Get,
         Key = key,
         InvokedAt = sentAt,
-        AnsweredAt = Now(),
+        CompletedAt = Now(),
         Outcome = OperationOutcome.Ok,
         Value = item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null,
         ModRevision = item?.ModRevision ?? 0,
@@ -47,7 +48,7 @@ internal sealed class ClientHistory(World world)
         bool isDone = result.Status == KvStatus.Done;
         _operations.Add(Begun(client, sentAt, request) with
         {
-            AnsweredAt = Now(),
+            CompletedAt = Now(),
             Outcome = OperationOutcome.Ok,
             Changed = isDone && (request.Value is not null || result.Deleted > 0),
             Revision = result.Revision,

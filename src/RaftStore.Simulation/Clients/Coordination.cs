@@ -167,10 +167,10 @@ internal sealed class Coordination(World world)
             return;
         }
 
-        (KvStatus, long, long) answer = (result.Status, result.Revision, result.Version);
-        if (!_firstResults.TryAdd(id, answer))
+        (KvStatus, long, long) response = (result.Status, result.Revision, result.Version);
+        if (!_firstResults.TryAdd(id, response))
         {
-            Require.That(_firstResults[id] == answer, $"the write {id} was answered with {_firstResults[id]}, and then with {answer}");
+            Require.That(_firstResults[id] == response, $"the write {id} was answered with {_firstResults[id]}, and then with {response}");
             world.Coverage.Hit("repeated write returned its first result");
         }
     }

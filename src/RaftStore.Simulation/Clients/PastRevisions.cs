@@ -18,7 +18,7 @@ internal sealed class PastRevisions
         using KvReader reader = view.OpenReader();
         bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), revision, out KvItem item);
         (long, string?) now = found ? (item.ModRevision, Encoding.ASCII.GetString(item.Value.Span)) : (0, null);
-        if (FalseVersion.IsFalse(now.Item2))
+        if (CorruptVersion.IsCorrupt(now.Item2))
         {
             return;
         }

@@ -4,15 +4,15 @@ namespace RaftStore.Simulation.Clients;
 internal sealed class Pending<T>(ValueTask<T> task)
 {
     /// <summary>True if the answer has arrived. Do not call this again after that.</summary>
-    public bool TryTake(out T answer)
+    public bool TryTake(out T response)
     {
         if (task is { IsCompleted: true, Result: var result })
         {
-            answer = result;
+            response = result;
             return true;
         }
 
-        answer = default!;
+        response = default!;
         return false;
     }
 }

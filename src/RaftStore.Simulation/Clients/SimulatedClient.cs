@@ -3,6 +3,7 @@ using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
@@ -27,7 +28,7 @@ internal sealed class SimulatedClient
     private long _seenRevision;
     private bool _isQuarantined;
     private bool _isFinal;
-    private int _finalAnswers;
+    private int _finalResponses;
 
     public SimulatedClient(World world, Workload workload, int number)
     {
@@ -40,7 +41,7 @@ internal sealed class SimulatedClient
     public bool IsFinishing { get; set; }
 
     /// <summary>True once both have been answered.</summary>
-    public bool IsFinished => _finalAnswers >= 2;
+    public bool IsFinished => _finalResponses >= 2;
 
     /// <summary>Schedules the next request.</summary>
     public void Think()
@@ -54,7 +55,7 @@ internal sealed class SimulatedClient
 
     /// <summary>Takes the answer it is waiting for, if there is one.</summary>
     /// <returns>True if there was one: the client no longer waits.</returns>
-    public bool TakeAnswer()
+    public bool TakeResponse()
     {
         SimulatedRequest request = _request!;
         if (!(request.Command is null ? _read.IsCompleted : _write.IsCompleted))
@@ -62,8 +63,8 @@ internal sealed class SimulatedClient
             return false;
         }
 
-        bool answered = request.Command is null ? TakeRead(request, _read.Result) : TakeWrite(request, _write.Result);
-        _finalAnswers += answered && _isFinal ? 1 : 0;
+        bool onResponse = request.Command is null ? TakeRead(request, _read.Result) : TakeWrite(request, _write.Result);
+        _finalResponses += onResponse && _isFinal ? 1 : 0;
         Think();
         return true;
     }
@@ -91,7 +92,7 @@ internal sealed class SimulatedClient
 
         _isFinal = IsFinishing;
         _isQuarantined = _machine.Replica!.Status.Divergence is not null;
-        _request = !IsFinishing ? _workload.DrawRequest(_number, _seenRevision) : _finalAnswers == 0 ? _workload.LastWrite() : _workload.LastRead();
+        _request = !IsFinishing ? _workload.DrawRequest(_number, _seenRevision) : _finalResponses == 0 ? _workload.LastWrite() : _workload.LastRead();
         _begun = _workload.History.Begin();
         _sentAt = _workload.Operations.Now();
         _committedAtBegin = _workload.Invariants.Model.Index;
@@ -111,7 +112,7 @@ internal sealed class SimulatedClient
         }
 
         _workload.Asked(_machine, this);
-        _machine.PlanPump(0);
+        _machine.ScheduleLoop(0);
     }
 
     private bool TakeRead(SimulatedRequest request, RefusalReason refusal)
@@ -124,8 +125,8 @@ internal sealed class SimulatedClient
             return false;
         }
 
-        CheckMayAnswer(request);
-        _workload.Counts.ReadsAnswered++;
+        CheckMayRespond(request);
+        _workload.Counts.ReadsCompleted++;
         long revision = view.Revision;
         switch (request.Kind)
         {
@@ -171,7 +172,7 @@ internal sealed class SimulatedClient
         switch (outcome.Certainty)
         {
             case WriteCertainty.Applied:
-                CheckMayAnswer(request);
+                CheckMayRespond(request);
                 _workload.Counts.WritesApplied++;
                 NoteApplied(request, outcome.Result);
                 return true;
@@ -229,7 +230,7 @@ internal sealed class SimulatedClient
         {
             foreach (string key in KeysOf(request))
             {
-                _workload.History.ReadAnswered(key, null, 0, result.Revision, _begun);
+                _workload.History.ReadCompleted(key, null, 0, result.Revision, _begun);
             }
         }
         else
@@ -246,16 +247,16 @@ internal sealed class SimulatedClient
     {
         if (!IsExcused(item))
         {
-            _workload.History.ReadAnswered(key, ValueOf(item), item?.ModRevision ?? 0, revision, _begun);
+            _workload.History.ReadCompleted(key, ValueOf(item), item?.ModRevision ?? 0, revision, _begun);
         }
     }
 
-    private bool IsExcused(KvItem? item) => _workload.Invariants.Corruption.Excuses(_machine!, ValueOf(item));
+    private bool IsExcused(KvItem? item) => _workload.Invariants.Corruption.IsExpected(_machine!, ValueOf(item));
 
     private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
     // If the quarantine was lifted in the meantime, the request may have waited for the pump.
-    private void CheckMayAnswer(SimulatedRequest request)
+    private void CheckMayRespond(SimulatedRequest request)
         => Require.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
         $"{_machine!.Id} answers a request ({request.Kind}) that arrived while it was quarantined");
 

@@ -15,7 +15,7 @@ namespace RaftStore.Simulation.Clients;
 internal sealed class SimulatedWatcher
 {
     /// <summary>How long it waits for a silent machine before it moves: long enough for some restarts.</summary>
-    private const long PatienceUs = 1_000_000;
+    private const long TimeoutUs = 1_000_000;
 
     private static readonly string[] Prefixes = ["", "key", "key3", "own"];
 
@@ -24,7 +24,7 @@ internal sealed class SimulatedWatcher
     private readonly RandomStream _random;
     private readonly byte[] _prefix;
     private readonly WatchQuery _query;
-    private (SimulatedMachine? Machine, int Life, long Installed) _last;
+    private (SimulatedMachine? Machine, int Incarnation, long Installed) _last;
     private SimulatedMachine? _machine;
     private long _dueUs;
 
@@ -42,16 +42,16 @@ internal sealed class SimulatedWatcher
         _query = new WatchQuery(KeyRange.Prefix(_prefix)) { HasPuts = filter != 1, HasDeletes = filter != 2, WantsPrevious = filter != 3 };
     }
 
-    public void AfterPump(SimulatedMachine machine)
+    public void AfterIteration(SimulatedMachine machine)
     {
         long nowUs = _world.Events.NowUs;
         if (machine.Replica!.View is null && _random.OneIn(2))
         {
             // It is loading a snapshot. A watch would rarely be there by chance.
-            (_machine, _last) = (machine, (machine, machine.Life, machine.Replica.Snapshots.Installed));
+            (_machine, _last) = (machine, (machine, machine.Incarnation, machine.Replica.Snapshots.Installed));
         }
 
-        if (nowUs < _dueUs + (machine == (_machine ?? machine) ? 0 : PatienceUs) || machine.Replica is not { View: { } view, Status.Divergence: null })
+        if (nowUs < _dueUs + (machine == (_machine ?? machine) ? 0 : TimeoutUs) || machine.Replica is not { View: { } view, Status.Divergence: null })
         {
             return;
         }
@@ -140,15 +140,15 @@ internal sealed class SimulatedWatcher
 
     private bool IsSame(KvView view, KvItem got, KvItem expected) => got with { Key = expected.Key, Value = expected.Value } == expected
         && got.Key.Span.SequenceEqual(expected.Key.Span)
-        && (got.Value.Span.SequenceEqual(expected.Value.Span) || (got.Value.Span is [FalseVersion.Mark, ..] && _invariants.Corruption.IsIn(view)));
+        && (got.Value.Span.SequenceEqual(expected.Value.Span) || (got.Value.Span is [CorruptVersion.Mark, ..] && _invariants.Corruption.IsIn(view)));
 
     private void NoteSource(SimulatedMachine machine)
     {
         long installed = machine.Replica!.Snapshots.Installed;
         Saw("watch continued on another node", _last.Machine is not null && _last.Machine != machine);
-        Saw("watch continued after a restart", _last.Machine == machine && _last.Life != machine.Life);
+        Saw("watch continued after a restart", _last.Machine == machine && _last.Incarnation != machine.Incarnation);
         Saw("watch continued after an installed snapshot", _last.Machine == machine && _last.Installed < installed);
-        _last = (machine, machine.Life, installed);
+        _last = (machine, machine.Incarnation, installed);
     }
 
     private void Saw(string situation, bool hasOccurred) => _world.Coverage.Hit(situation, hasOccurred ? 1 : 0);

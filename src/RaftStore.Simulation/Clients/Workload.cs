@@ -3,6 +3,7 @@ using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 using RaftStore.Verification;
@@ -97,15 +98,15 @@ internal sealed class Workload
 
         Waiting waiting = _waiting[machine.Number];
         waiting.Clients.Add(client);
-        waiting.AnswersSeen = -1;
+        waiting.ResponsesSeen = -1;
     }
 
     /// <summary>Watchers read. The clients that wait for that machine and have an answer take it, in the order in which they asked.</summary>
-    public void AfterPump(SimulatedMachine machine)
+    public void AfterIteration(SimulatedMachine machine)
     {
         foreach (SimulatedWatcher watcher in _watchers)
         {
-            watcher.AfterPump(machine);
+            watcher.AfterIteration(machine);
         }
 
         if (machine.Number >= _waiting.Count)
@@ -115,11 +116,11 @@ internal sealed class Workload
 
         // A client that asked since the last check may have been answered at once; the others only by a pump that counted it.
         Waiting waiting = _waiting[machine.Number];
-        long answers = machine.Replica!.ResponseCount;
-        if (waiting.AnswersSeen != answers)
+        long responses = machine.Replica!.ResponseCount;
+        if (waiting.ResponsesSeen != responses)
         {
-            waiting.AnswersSeen = answers;
-            waiting.Clients.RemoveAll(static client => client.TakeAnswer());
+            waiting.ResponsesSeen = responses;
+            waiting.Clients.RemoveAll(static client => client.TakeResponse());
         }
     }
 
@@ -171,7 +172,7 @@ internal sealed class Workload
     /// <param name="seenRevision">The highest revision that any machine has shown this client.</param>
     public SimulatedRequest DrawRequest(int client, long seenRevision)
     {
-        if (_world.Profile.ForgesState && _random.OneIn(5))
+        if (_world.Profile.CorruptsState && _random.OneIn(5))
         {
             return DrawAboutLasting(seenRevision);
         }
@@ -251,6 +252,6 @@ internal sealed class Workload
         public List<SimulatedClient> Clients { get; } = [];
 
         /// <summary>How many answers its node had given at the last check; -1 if a client has asked since.</summary>
-        public long AnswersSeen { get; set; } = -1;
+        public long ResponsesSeen { get; set; } = -1;
     }
 }

@@ -13,11 +13,11 @@ public sealed class WorkloadCounts
     public int WritesUnknown { get; internal set; }
 
     /// <summary>Reads answered.</summary>
-    public int ReadsAnswered { get; internal set; }
+    public int ReadsCompleted { get; internal set; }
 
     /// <summary>Reads refused.</summary>
     public int ReadsRefused { get; internal set; }
 
     /// <summary>All requests.</summary>
-    public int Total => WritesApplied + WritesNotApplied + WritesUnknown + ReadsAnswered + ReadsRefused;
+    public int Total => WritesApplied + WritesNotApplied + WritesUnknown + ReadsCompleted + ReadsRefused;
 }

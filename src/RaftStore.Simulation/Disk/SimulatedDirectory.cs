@@ -74,7 +74,7 @@ internal sealed class SimulatedDirectory
     {
         if (!copies.TryGetValue(file, out SimulatedFile? copy))
         {
-            copies.Add(file, copy = durable ? file.CopyOfPlatter() : file.CopyAsSeen());
+            copies.Add(file, copy = durable ? file.CopyDurable() : file.CopyAsSeen());
         }
 
         return copy;

@@ -74,7 +74,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>Cuts the power. Each unsynced sector and name survives or is lost, open files are closed, and planned failures are cancelled.</summary>
     public void PowerCut()
     {
-        PlatterVersion++;
+        DurableVersion++;
         List<SimulatedFile> files = AllFiles();
         foreach (NameChange change in _pendingNames)
         {
@@ -99,7 +99,7 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <summary>Copies the platter to a new disk: the result of the worst possible power cut now.</summary>
-    public SimulatedDisk CopyOfPlatter()
+    public SimulatedDisk CopyDurable()
     {
         SimulatedDisk copy = new(new RandomStream(0, "copy"));
         copy._root = _root.Copy(durable: true, []);
@@ -117,18 +117,18 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>Changes bytes of a file within one sector, like a disk that rots or writes to the wrong place.</summary>
     public void Damage(string path, int offsetBytes, ReadOnlySpan<byte> bytes)
     {
-        PlatterVersion++;
+        DurableVersion++;
         ((SimulatedFile)Find(path)!).Damage(offsetBytes, bytes);
     }
 
-    /// <summary>The contents of <see cref="CopyOfPlatter"/>, without copying them; read them at once.</summary>
-    internal PlatterView Platter => new(_root);
+    /// <summary>The contents of <see cref="CopyDurable"/>, without copying them; read them at once.</summary>
+    internal DurableView Durable => new(_root);
 
     /// <summary>True once the file system fails every operation. It must be mounted again, and that ends the process.</summary>
     public bool HasGivenUp { get; private set; }
 
     /// <summary>A number that changes whenever the platter's contents may have changed.</summary>
-    public long PlatterVersion { get; private set; }
+    public long DurableVersion { get; private set; }
 
     /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. A file system that had given up is mounted
     /// again.</summary>
@@ -148,7 +148,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>Erases everything: an empty disk.</summary>
     public void Wipe()
     {
-        PlatterVersion++;
+        DurableVersion++;
         _root = new SimulatedDirectory();
         _pendingNames.Clear();
         HasGivenUp = false;
@@ -249,7 +249,7 @@ public sealed class SimulatedDisk : IFileSystem
             throw;
         }
 
-        PlatterVersion++;
+        DurableVersion++;
         SimulatedDirectory synced = DirectoryAt(directory, directory);
         foreach (NameChange change in _pendingNames.ToArray())
         {
@@ -280,12 +280,12 @@ public sealed class SimulatedDisk : IFileSystem
         }
         catch (StorageIoException)
         {
-            PlatterVersion++;
+            DurableVersion++;
             file.FailSync(_random);
             throw;
         }
 
-        PlatterVersion++;
+        DurableVersion++;
         file.Sync();
     }
 

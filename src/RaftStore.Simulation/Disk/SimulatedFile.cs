@@ -20,7 +20,7 @@ internal sealed class SimulatedFile
     private byte[]?[] _seen = [];
 
     /// <summary>The sectors on the platter; null for a sector of zeros.</summary>
-    private byte[]?[] _platter = [];
+    private byte[]?[] _durable = [];
 
     /// <summary>One bit for each sector written since the last sync, whether that succeeded or not.</summary>
     private ulong[] _dirty = [];
@@ -31,29 +31,29 @@ internal sealed class SimulatedFile
     public int LengthBytes { get; private set; }
 
     /// <summary>The length according to the platter, in bytes.</summary>
-    public int PlatterLengthBytes { get; private set; }
+    public int DurableLengthBytes { get; private set; }
 
     /// <summary>The platter's current contents, for a later comparison.</summary>
-    public PlatterImage PlatterImage => new((byte[]?[])_platter.Clone(), PlatterLengthBytes);
+    public DurableImage DurableImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
     /// <summary>Whether the platter still has the same first bytes, or the same whole file if it was shorter then. A sector that is the same object is
     /// unchanged, since none on the platter is changed in place; other sectors are compared by bytes.</summary>
-    public bool HoldsStill(in PlatterImage image, long bytes)
+    public bool IsUnchanged(in DurableImage image, long bytes)
     {
-        if (bytes > image.LengthBytes && PlatterLengthBytes != image.LengthBytes)
+        if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
         {
             return false;
         }
 
         int end = (int)Math.Min(bytes, image.LengthBytes);
-        if (end > PlatterLengthBytes)
+        if (end > DurableLengthBytes)
         {
             return false;
         }
 
         for (int start = 0; start < end; start += SectorBytes)
         {
-            byte[]? now = _platter[start / SectorBytes];
+            byte[]? now = _durable[start / SectorBytes];
             byte[]? before = image.Sectors[start / SectorBytes];
             if (now != before && !Read(now, end - start).SequenceEqual(Read(before, end - start)))
             {
@@ -65,7 +65,7 @@ internal sealed class SimulatedFile
     }
 
     /// <summary>Reads from the platter.</summary>
-    public int ReadPlatter(long offsetBytes, Span<byte> target) => Read(_platter, PlatterLengthBytes, offsetBytes, target);
+    public int ReadDurable(long offsetBytes, Span<byte> target) => Read(_durable, DurableLengthBytes, offsetBytes, target);
 
     public int Read(long offsetBytes, Span<byte> target) => Read(_seen, LengthBytes, offsetBytes, target);
 
@@ -91,10 +91,10 @@ internal sealed class SimulatedFile
     {
         foreach (int sector in TakeDirty())
         {
-            _platter[sector] = _seen[sector];
+            _durable[sector] = _seen[sector];
         }
 
-        PlatterLengthBytes = LengthBytes;
+        DurableLengthBytes = LengthBytes;
     }
 
     /// <summary>Fails to write the dirty sectors, as Linux does. Any part of them reaches the platter, but all of them count as written. The lost ones can
@@ -106,10 +106,10 @@ internal sealed class SimulatedFile
             switch (random.Below(4))
             {
                 case 0 or 1:
-                    ReachPlatter(sector);
+                    MakeDurable(sector);
                     break;
                 case 2:
-                    _seen[sector] = _platter[sector];
+                    _seen[sector] = _durable[sector];
                     break;
                 default:
                     break;
@@ -126,26 +126,26 @@ internal sealed class SimulatedFile
         {
             if (random.OneIn(2))
             {
-                ReachPlatter(sector);
+                MakeDurable(sector);
             }
             else
             {
-                _seen[sector] = _platter[sector];
+                _seen[sector] = _durable[sector];
                 lost++;
             }
         }
 
         for (int sector = 0; sector < _seen.Length; sector++)
         {
-            if (_seen[sector] != _platter[sector])
+            if (_seen[sector] != _durable[sector])
             {
-                lost += Read(_seen[sector], SectorBytes).SequenceEqual(Read(_platter[sector], SectorBytes)) ? 0 : 1;
-                _seen[sector] = _platter[sector];
+                lost += Read(_seen[sector], SectorBytes).SequenceEqual(Read(_durable[sector], SectorBytes)) ? 0 : 1;
+                _seen[sector] = _durable[sector];
             }
         }
 
         // Both versions have zeros after the end, so growing again needs no clearing.
-        LengthBytes = PlatterLengthBytes;
+        LengthBytes = DurableLengthBytes;
         return lost;
     }
 
@@ -165,25 +165,25 @@ internal sealed class SimulatedFile
     }
 
     /// <summary>A copy of what the platter holds of this file.</summary>
-    public SimulatedFile CopyOfPlatter() => Durable((byte[]?[])_platter.Clone(), PlatterLengthBytes);
+    public SimulatedFile CopyDurable() => Durable((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
     /// <summary>Changes bytes within one sector on the platter, without any program asking for it.</summary>
     public void Damage(int offsetBytes, ReadOnlySpan<byte> bytes)
     {
         int sector = offsetBytes / SectorBytes;
-        bool isOnPlatter = _seen[sector] == _platter[sector];
+        bool isDurable = _seen[sector] == _durable[sector];
         _seen[sector] = Changed(_seen[sector], offsetBytes % SectorBytes, bytes);
-        int onPlatter = Math.Clamp(PlatterLengthBytes - offsetBytes, 0, bytes.Length);
-        _platter[sector] = isOnPlatter && onPlatter == bytes.Length ? _seen[sector] : Changed(_platter[sector], offsetBytes % SectorBytes, bytes[..onPlatter]);
+        int onDisk = Math.Clamp(DurableLengthBytes - offsetBytes, 0, bytes.Length);
+        _durable[sector] = isDurable && onDisk == bytes.Length ? _seen[sector] : Changed(_durable[sector], offsetBytes % SectorBytes, bytes[..onDisk]);
     }
 
     private static SimulatedFile Durable(byte[]?[] sectors, int lengthBytes) => new()
     {
         _seen = sectors,
-        _platter = (byte[]?[])sectors.Clone(),
+        _durable = (byte[]?[])sectors.Clone(),
         _dirty = new ulong[WordsFor(sectors.Length)],
         LengthBytes = lengthBytes,
-        PlatterLengthBytes = lengthBytes,
+        DurableLengthBytes = lengthBytes,
     };
 
     private static ReadOnlySpan<byte> Read(byte[]? sector, int maxBytes) => (sector ?? Zeros).AsSpan(0, Math.Min(maxBytes, SectorBytes));
@@ -259,10 +259,10 @@ internal sealed class SimulatedFile
         return _taken;
     }
 
-    private void ReachPlatter(int sector)
+    private void MakeDurable(int sector)
     {
-        _platter[sector] = _seen[sector];
-        PlatterLengthBytes = Math.Max(PlatterLengthBytes, Math.Min(LengthBytes, (sector + 1) * SectorBytes));
+        _durable[sector] = _seen[sector];
+        DurableLengthBytes = Math.Max(DurableLengthBytes, Math.Min(LengthBytes, (sector + 1) * SectorBytes));
     }
 
     private bool IsDirty(int sector) => (_dirty[sector / SectorsPerWord] & (1UL << (sector % SectorsPerWord))) != 0;
@@ -274,7 +274,7 @@ internal sealed class SimulatedFile
         {
             int sectors = Math.Max(needed, 2 * _seen.Length);
             Array.Resize(ref _seen, sectors);
-            Array.Resize(ref _platter, sectors);
+            Array.Resize(ref _durable, sectors);
             Array.Resize(ref _dirty, WordsFor(sectors));
         }
     }
@@ -283,4 +283,4 @@ internal sealed class SimulatedFile
 /// <summary>What a file's platter held at some time.</summary>
 /// <param name="Sectors">Every sector; null for a sector of zeros. Shared with the file, and never changed.</param>
 /// <param name="LengthBytes">The file's length.</param>
-internal readonly record struct PlatterImage(byte[]?[] Sectors, int LengthBytes);
+internal readonly record struct DurableImage(byte[]?[] Sectors, int LengthBytes);

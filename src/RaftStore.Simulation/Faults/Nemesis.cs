@@ -18,7 +18,7 @@ internal sealed class Nemesis
 
     public void Start()
     {
-        Every(_world.Profile.PartitionEveryMs, new NetworkNemesis(_world).Strike);
+        Every(_world.Profile.PartitionEveryMs, new NetworkNemesis(_world).Inject);
         Every(_world.Profile.CrashEveryMs, Crash);
         Every(_world.Profile.PauseEveryMs, Pause);
     }
@@ -44,7 +44,7 @@ internal sealed class Nemesis
     {
         if (_random.OneIn(10))
         {
-            _world.Trace.Tell("all machines lose power at once");
+            _world.Trace.Print("all machines lose power at once");
             _world.Coverage.Hit("all machines lost power at once");
             foreach (SimulatedMachine machine in _world.Present)
             {

@@ -19,42 +19,42 @@ internal sealed class NetworkNemesis
 
     private readonly World _world;
     private readonly RandomStream _random;
-    private readonly List<Action> _strikes = [];
+    private readonly List<Action> _injectors = [];
 
     public NetworkNemesis(World world)
     {
         _world = world;
         _random = new RandomStream(world.Seed, "network nemesis");
-        Add(NetworkTroubles.Split, Split);
-        Add(NetworkTroubles.Isolate, Isolate);
-        Add(NetworkTroubles.OneWay, CutOneWay);
-        Add(NetworkTroubles.Bridge, Bridge);
-        Add(NetworkTroubles.Flap, Flap);
-        Add(NetworkTroubles.Swizzle, Swizzle);
-        Add(NetworkTroubles.HalfOpen, HalfOpen);
-        Add(NetworkTroubles.Narrow, Narrow);
-        Add(NetworkTroubles.Reconnect, Reconnect);
+        Add(LinkFaultKinds.Split, Split);
+        Add(LinkFaultKinds.Isolate, Isolate);
+        Add(LinkFaultKinds.OneWay, CutOneWay);
+        Add(LinkFaultKinds.Bridge, Bridge);
+        Add(LinkFaultKinds.Flap, Flap);
+        Add(LinkFaultKinds.Swizzle, Swizzle);
+        Add(LinkFaultKinds.HalfOpen, HalfOpen);
+        Add(LinkFaultKinds.Narrow, Narrow);
+        Add(LinkFaultKinds.Reconnect, Reconnect);
     }
 
     /// <summary>Causes one of the run's link faults, or repairs the network.</summary>
-    public void Strike()
+    public void Inject()
     {
-        int drawn = _random.Below(_strikes.Count + 1);
-        if (drawn < _strikes.Count)
+        int drawn = _random.Below(_injectors.Count + 1);
+        if (drawn < _injectors.Count)
         {
-            _strikes[drawn]();
+            _injectors[drawn]();
             return;
         }
 
         _world.Network.Heal();
-        Tell("the network is whole again");
+        Print("the network is whole again");
     }
 
-    private void Add(NetworkTroubles trouble, Action strike)
+    private void Add(LinkFaultKinds trouble, Action strike)
     {
-        if (_world.Profile.Troubles.HasFlag(trouble))
+        if (_world.Profile.LinkFaults.HasFlag(trouble))
         {
-            _strikes.Add(strike);
+            _injectors.Add(strike);
         }
     }
 
@@ -63,7 +63,7 @@ internal sealed class NetworkNemesis
         List<NodeId> left = [];
         List<NodeId> right = [];
         Deal(Present(), left, right);
-        Raise(Obstacle.Between(left, right), "network split", $"the network is split: {Names(left)} | {Names(right)}");
+        Raise(Partition.Between(left, right), "network split", $"the network is split: {Names(left)} | {Names(right)}");
     }
 
     private void Bridge()
@@ -75,7 +75,7 @@ internal sealed class NetworkNemesis
         Deal(others, left, right);
         if (left.Count > 0 && right.Count > 0)
         {
-            Raise(Obstacle.Between(left, right), "network split with a bridge",
+            Raise(Partition.Between(left, right), "network split with a bridge",
                 $"the network is split, and only {bridge} reaches both sides: {Names(left)} | {Names(right)}");
         }
     }
@@ -102,14 +102,14 @@ internal sealed class NetworkNemesis
 
         string how = isDeaf && isMute ? "machine isolated" : isDeaf ? "machine deaf" : "machine mute";
         string effect = isDeaf && isMute ? "neither receives nor sends" : isDeaf ? "receives nothing" : "sends nothing";
-        Raise(new Obstacle(directions), how, $"{alone} is cut off: it {effect}");
+        Raise(new Partition(directions), how, $"{alone} is cut off: it {effect}");
     }
 
     private void CutOneWay()
     {
         if (DrawLink() is var (from, to))
         {
-            Raise(new Obstacle([(from, to)]), "one-way cut", $"no message from {from} reaches {to} any more");
+            Raise(new Partition([(from, to)]), "one-way cut", $"no message from {from} reaches {to} any more");
         }
     }
 
@@ -120,26 +120,26 @@ internal sealed class NetworkNemesis
             return;
         }
 
-        Obstacle obstacle = _random.OneIn(2) ? Obstacle.Between([one], [other]) : new Obstacle([(one, other)]);
-        Tell($"the link between {one} and {other} keeps failing and recovering");
+        Partition partition = _random.OneIn(2) ? Partition.Between([one], [other]) : new Partition([(one, other)]);
+        Print($"the link between {one} and {other} keeps failing and recovering");
         _world.Coverage.Hit("link flapped");
-        FlapOn(obstacle, (int)_random.Between(2, MaxFlaps));
+        FlapOn(partition, (int)_random.Between(2, MaxFlaps));
     }
 
-    private void FlapOn(Obstacle obstacle, int times)
+    private void FlapOn(Partition partition, int times)
     {
-        if (obstacle.IsRaised || times == 0)
+        if (partition.IsRaised || times == 0)
         {
-            _world.Network.Clear(obstacle);
+            _world.Network.Clear(partition);
         }
         else
         {
-            _world.Network.Raise(obstacle);
+            _world.Network.Raise(partition);
         }
 
         if (times > 0)
         {
-            Later(_random.Between(1_000, MaxFlapUs), () => FlapOn(obstacle, times - 1));
+            Later(_random.Between(1_000, MaxFlapUs), () => FlapOn(partition, times - 1));
         }
     }
 
@@ -148,18 +148,18 @@ internal sealed class NetworkNemesis
     {
         List<NodeId> all = Present();
         List<NodeId> rest = [.. all];
-        List<(NodeId Name, Obstacle Clog)> clogs = [];
+        List<(NodeId Name, Partition Clog)> clogs = [];
         long atUs = 0;
         for (int count = 1 + _random.Below(all.Count); count > 0; count--)
         {
             NodeId one = TakeAny(rest);
-            Obstacle clog = Obstacle.Between([one], [.. all.Where(other => other != one)]);
+            Partition clog = Partition.Between([one], [.. all.Where(other => other != one)]);
             clogs.Add((one, clog));
             atUs += _random.Between(1, MaxSwizzleUs);
             Later(atUs, () =>
             {
                 _world.Network.Raise(clog);
-                Tell($"{one} is cut off");
+                Print($"{one} is cut off");
             });
         }
 
@@ -167,13 +167,13 @@ internal sealed class NetworkNemesis
         while (clogs.Count > 0)
         {
             int drawn = _random.Below(clogs.Count);
-            (NodeId one, Obstacle clog) = clogs[drawn];
+            (NodeId one, Partition clog) = clogs[drawn];
             clogs.RemoveAt(drawn);
             atUs += _random.Between(1, MaxSwizzleUs);
             Later(atUs, () =>
             {
                 _world.Network.Clear(clog);
-                Tell($"{one} is no longer cut off");
+                Print($"{one} is no longer cut off");
             });
         }
     }
@@ -187,11 +187,11 @@ internal sealed class NetworkNemesis
 
         _world.Network.HalfOpen(from, to);
         _world.Coverage.Hit("connection half-open");
-        Tell($"{from}'s connections to {to} are dead, but it does not know");
+        Print($"{from}'s connections to {to} are dead, but it does not know");
         Later(_random.Between(10_000, MaxNoticedUs), () =>
         {
             _world.Network.Reconnect(from, to);
-            Tell($"{from} has reconnected to {to}");
+            Print($"{from} has reconnected to {to}");
         });
     }
 
@@ -211,7 +211,7 @@ internal sealed class NetworkNemesis
 
         _world.Network.Narrow(from, to, bytesPerSecond);
         _world.Coverage.Hit("link narrowed");
-        Tell($"the link from {from} to {to} carries only {bytesPerSecond} bytes per second");
+        Print($"the link from {from} to {to} carries only {bytesPerSecond} bytes per second");
         EndLater(() => _world.Network.Narrow(from, to, 0));
     }
 
@@ -221,16 +221,16 @@ internal sealed class NetworkNemesis
         {
             _world.Network.Reconnect(from, to);
             _world.Coverage.Hit("connection replaced");
-            Tell($"{from} reconnects to {to}");
+            Print($"{from} reconnects to {to}");
         }
     }
 
-    private void Raise(Obstacle obstacle, string situation, string line)
+    private void Raise(Partition partition, string situation, string line)
     {
-        _world.Network.Raise(obstacle);
+        _world.Network.Raise(partition);
         _world.Coverage.Hit(situation);
-        Tell(line);
-        EndLater(() => _world.Network.Clear(obstacle));
+        Print(line);
+        EndLater(() => _world.Network.Clear(partition));
     }
 
     // Half of the faults last until the whole network is repaired.
@@ -250,7 +250,7 @@ internal sealed class NetworkNemesis
         }
     });
 
-    private void Tell(string line) => _world.Trace.Tell(line);
+    private void Print(string line) => _world.Trace.Print(line);
 
     private List<NodeId> Present() => [.. _world.Present.Select(machine => machine.Id)];
 

@@ -16,19 +16,19 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Rules that are checked after every step, one sentence each. <see cref="MessageRules"/>, <see cref="ResendRules"/> and <see cref="ReadRules"/>
-/// check messages, <see cref="LogRules"/> checks logs, <see cref="PlatterRules"/> the platters, <see cref="BoundRules"/> limits, and
-/// <see cref="ProgressRules"/> the basis of each commit.</summary>
+/// <summary>Rules that are checked after every step, one sentence each. <see cref="MessageInvariants"/>, <see cref="ResendInvariants"/> and <see cref="ReadInvariants"/>
+/// check messages, <see cref="LogInvariants"/> checks logs, <see cref="DurabilityInvariants"/> the platters, <see cref="BoundInvariants"/> limits, and
+/// <see cref="ProgressInvariants"/> the basis of each commit.</summary>
 internal sealed class ClusterInvariants
 {
     private readonly World _world;
-    private readonly MessageRules _messages;
-    private readonly ReadRules _reads = new();
-    private readonly ResendRules _resends;
-    private readonly LogRules _logs;
-    private readonly ProgressRules _progress = new();
-    private readonly PlatterRules _platters;
-    private readonly ConfigurationRules _configurations;
+    private readonly MessageInvariants _messages;
+    private readonly ReadInvariants _reads = new();
+    private readonly ResendInvariants _resends;
+    private readonly LogInvariants _logs;
+    private readonly ProgressInvariants _progress = new();
+    private readonly DurabilityInvariants _durability;
+    private readonly ConfigurationInvariants _configurations;
     private readonly Dictionary<long, NodeId> _leaders = [];
     private readonly Dictionary<long, UInt128> _hashes = [];
     private readonly Dictionary<NodeId, Observed> _last = [];
@@ -38,16 +38,16 @@ internal sealed class ClusterInvariants
     {
         _world = world;
         Corruption = new InjectedCorruption(world);
-        _messages = new MessageRules(this);
-        _resends = new ResendRules(world, this);
-        _configurations = new ConfigurationRules(world, this);
-        Model = new ModelRules(this);
-        _logs = new LogRules(this, _configurations, Model);
-        _platters = new PlatterRules(world, _configurations);
+        _messages = new MessageInvariants(this);
+        _resends = new ResendInvariants(world, this);
+        _configurations = new ConfigurationInvariants(world, this);
+        Model = new ModelInvariants(this);
+        _logs = new LogInvariants(this, _configurations, Model);
+        _durability = new DurabilityInvariants(world, _configurations);
     }
 
     /// <summary>What the committed log should have done.</summary>
-    public ModelRules Model { get; }
+    public ModelInvariants Model { get; }
 
     /// <summary>The corruption that was injected into a machine's state, which some invariants must allow for.</summary>
     public InjectedCorruption Corruption { get; }
@@ -62,7 +62,7 @@ internal sealed class ClusterInvariants
     public (long Index, Configuration Configuration)? LastConfigurationOf(NodeId id) => _configurations.LastOf(id);
 
     /// <summary>Called when the cluster has formed.</summary>
-    public void Founded() => _configurations.Founded();
+    public void Bootstrapped() => _configurations.Bootstrapped();
 
     public void FrameSent(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
     {
@@ -91,18 +91,18 @@ internal sealed class ClusterInvariants
     }
 
     /// <summary>Whether that entry would survive the worst possible power cut on a machine.</summary>
-    public bool HoldsOnPlatter(SimulatedMachine machine, long index) => _platters.HoldsOnPlatter(machine, index);
+    public bool IsEntryDurable(SimulatedMachine machine, long index) => _durability.IsEntryDurable(machine, index);
 
     /// <summary>The term of the entry that would be at that index after the worst possible power cut on a machine; -1 if there would be none.</summary>
-    public long TermOnPlatter(SimulatedMachine machine, long index) => _platters.TermOnPlatter(machine, index);
+    public long DurableTermAt(SimulatedMachine machine, long index) => _durability.DurableTermAt(machine, index);
 
     /// <summary>The term and the vote that would survive a power cut on that machine.</summary>
-    public HardState HardStateOnPlatter(SimulatedMachine machine) => _platters.HardStateOnPlatter(machine);
+    public HardState DurableHardState(SimulatedMachine machine) => _durability.DurableHardState(machine);
 
     /// <summary>Called when a starting node has read its disk.</summary>
     public void Recovered(NodeId id, RecoveredNode recovered)
     {
-        BoundRules.CheckStart(id, recovered);
+        BoundInvariants.CheckStart(id, recovered);
         long snapshotIndex = recovered.Start.Snapshots.Latest?.Metadata.LastIncluded.Index ?? 0;
         Coverage.Hit("start applied entries while reading them", recovered.Start.Initial.Applied.Index > snapshotIndex ? 1 : 0);
         Coverage.Hit("torn tail recovered", recovered.Found.TornBytes > 0 ? 1 : 0);
@@ -115,14 +115,14 @@ internal sealed class ClusterInvariants
         Coverage.Hit("node restarted without entries it had applied", isBehind ? 1 : 0);
         _snapshots.Remove(machine.Id);
         _messages.Started(machine);
-        _platters.Started(machine);
+        _durability.Started(machine);
         _logs.Look(machine, everything: true);
         _progress.Started(machine);
         _configurations.Started(machine);
     }
 
     /// <summary>Called when a pump has run.</summary>
-    public void AfterPump(SimulatedMachine machine)
+    public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
         Observed before = _last.GetValueOrDefault(machine.Id);
@@ -134,8 +134,8 @@ internal sealed class ClusterInvariants
             ? before with { Role = core.Role, Term = core.Term, Commit = core.CommitIndex }
             : new(core.Role, core.Term, core.CommitIndex, core.AppliedIndex, view.AppliedIndex, view.Revision, view.CompactedRevision);
         NoteSnapshots(machine);
-        BoundRules.Check(machine);
-        _progress.AfterPump(machine);
+        BoundInvariants.Check(machine);
+        _progress.AfterIteration(machine);
         if (core.IsInContactWithLeader && core.Leader.IsNone)
         {
             throw new SimulationFailureException($"{machine.Id} is in contact with a leader in term {core.Term}, but does not know which");
@@ -144,7 +144,7 @@ internal sealed class ClusterInvariants
         if (now == before)
         {
             _logs.Look(machine, everything: false);
-            _configurations.AfterPump(machine);
+            _configurations.AfterIteration(machine);
             return;
         }
 
@@ -156,11 +156,11 @@ internal sealed class ClusterInvariants
         if (now.Applied > before.Applied && now.Applied > core.DurableIndex)
         {
             Coverage.Hit("entry applied before it was durable there");
-            _platters.AppliedEarly(machine.Id, now.Applied);
+            _durability.AppliedEarly(machine.Id, now.Applied);
         }
 
         _logs.Look(machine, everything: false);
-        _configurations.AfterPump(machine);
+        _configurations.AfterIteration(machine);
         if (now.Role != before.Role)
         {
             ChangedRole(machine, before.Role, now);
@@ -169,22 +169,22 @@ internal sealed class ClusterInvariants
         if (view is not null && now.ViewIndex != before.ViewIndex)
         {
             CheckHash(machine.Id, now.ViewIndex, view);
-            _platters.Shows(now.Revision, now.ViewIndex);
+            _durability.Shows(now.Revision, now.ViewIndex);
         }
     }
 
     /// <summary>Called when a client was told that its write is applied.</summary>
-    public void Acknowledged(long revision) => _platters.Acknowledged(revision);
+    public void Acknowledged(long revision) => _durability.Acknowledged(revision);
 
     /// <summary>Checks every disk, and the recovery from one of them. The cluster must have converged.</summary>
     public void CheckDisks()
     {
         foreach (SimulatedMachine machine in _world.Machines.Where(machine => !machine.Id.IsNone && !machine.IsWiped && !machine.IsDamaged))
         {
-            _platters.Inspect(machine);
+            _durability.Inspect(machine);
         }
 
-        new RecoveryRules(_world).AtEnd();
+        new RecoveryInvariants(_world).AtEnd();
     }
 
     // I5: term, commit, applied, revision and compacted revision never go back within one life of a process. A restart may forget the commit index and what
@@ -199,7 +199,7 @@ internal sealed class ClusterInvariants
         Require.That(now.Compacted >= before.Compacted, $"{id} goes back from compacted revision {before.Compacted} to {now.Compacted}");
     }
 
-    // A node applies only committed entries, and commits only entries that it has. Its own disk may be behind: see PlatterRules.AppliedEarly.
+    // A node applies only committed entries, and commits only entries that it has. Its own disk may be behind: see DurabilityInvariants.AppliedEarly.
     private static void CheckOrder(NodeId id, RaftNode core, Observed now)
     {
         Require.That(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");
@@ -227,17 +227,17 @@ internal sealed class ClusterInvariants
         if (now.Installed > before.Installed)
         {
             Coverage.Hit("snapshot installed");
-            _world.Trace.Tell($"{machine.Id} has installed a snapshot up to entry {machine.Replica.Core.AppliedIndex}");
+            _world.Trace.Print($"{machine.Id} has installed a snapshot up to entry {machine.Replica.Core.AppliedIndex}");
             Coverage.Hit("snapshot carrying a configuration installed", _configurations.HasNewMembers(machine) ? 1 : 0);
         }
 
         if (now.Taken > before.Taken)
         {
             Coverage.Hit("snapshot taken");
-            _world.Trace.Tell($"{machine.Id} has saved a snapshot");
+            _world.Trace.Print($"{machine.Id} has saved a snapshot");
             if (!machine.IsDamaged)
             {
-                _platters.CheckSnapshot(machine);
+                _durability.CheckSnapshot(machine);
             }
 
             Coverage.Hit("snapshot taken with members from an installed one", _configurations.IsOfSecondGeneration(machine) ? 1 : 0);
@@ -248,7 +248,7 @@ internal sealed class ClusterInvariants
 
     private void ChangedRole(SimulatedMachine machine, RaftRole before, Observed now)
     {
-        _world.Trace.Tell(now.Role switch
+        _world.Trace.Print(now.Role switch
         {
             RaftRole.PreCandidate => $"{machine.Id} hears no leader, and asks for pre-votes for term {now.Term + 1}",
             RaftRole.Candidate => $"{machine.Id} campaigns in term {now.Term}",

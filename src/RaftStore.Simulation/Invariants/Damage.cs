@@ -13,7 +13,7 @@ namespace RaftStore.Simulation.Invariants;
 internal sealed record Damage(string Region, string Kind, string Path, int OffsetBytes)
 {
     /// <summary>The damage, for the story.</summary>
-    public string InWords => string.Create(CultureInfo.InvariantCulture, $"{Kind}, in the {Region} ({Path}, offset {OffsetBytes})");
+    public string Description => string.Create(CultureInfo.InvariantCulture, $"{Kind}, in the {Region} ({Path}, offset {OffsetBytes})");
 
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";

@@ -9,13 +9,13 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>A version whose value differs from the written one.</summary>
 /// <param name="Key">Its key.</param>
 /// <param name="ModRevision">Its revision.</param>
-internal sealed record FalseVersion(string Key, long ModRevision)
+internal sealed record CorruptVersion(string Key, long ModRevision)
 {
     /// <summary>The prefix of every false value; no client writes a value that begins like this.</summary>
     public const byte Mark = (byte)'w';
 
     /// <summary>True for a value that nobody wrote.</summary>
-    public static bool IsFalse(string? value) => value is { Length: > 0 } && value[0] == Mark;
+    public static bool IsCorrupt(string? value) => value is { Length: > 0 } && value[0] == Mark;
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
@@ -29,7 +29,7 @@ internal sealed class InjectedCorruption(World world)
     public SimulatedMachine? Victim { get; set; }
 
     /// <summary>The corrupted version; null until the fault has happened.</summary>
-    public FalseVersion? Version { get; set; }
+    public CorruptVersion? Version { get; set; }
 
     /// <summary>True once another machine has received the corrupted version.</summary>
     public bool HasSpread { get; private set; }
@@ -47,11 +47,11 @@ internal sealed class InjectedCorruption(World world)
 
         // A version that the state has dropped may still be in memory.
         return view.Versions.Find(key, ChangeId.EndOf(Math.Max(Version.ModRevision, view.Summary.DroppedRevision))) is { } version
-            && version.ModRevision == Version.ModRevision && version.Value is [FalseVersion.Mark, ..];
+            && version.ModRevision == Version.ModRevision && version.Value is [CorruptVersion.Mark, ..];
     }
 
     /// <summary>Called when a pump has run.</summary>
-    public void AfterPump(SimulatedMachine machine)
+    public void AfterIteration(SimulatedMachine machine)
     {
         if (Version is null || !IsIn(machine.Replica!.View))
         {
@@ -62,7 +62,7 @@ internal sealed class InjectedCorruption(World world)
         {
             HasSpread = true;
             Require.That(_hasLed, $"the false value of {Victim!.Id} is in the state of {machine.Id}, although it has not led");
-            world.Trace.Tell($"{machine.Id} has received the false state in a snapshot");
+            world.Trace.Print($"{machine.Id} has received the false state in a snapshot");
             world.Coverage.Hit("false state spread by a leader's snapshot");
         }
 
@@ -71,9 +71,9 @@ internal sealed class InjectedCorruption(World world)
 
     /// <summary>Called when a client received this value; if it is false, it proves nothing about the writes.</summary>
     /// <returns>True if the value is false but allowed: the machine has it, or answered through a leader that had it.</returns>
-    public bool Excuses(SimulatedMachine machine, string? value)
+    public bool IsExpected(SimulatedMachine machine, string? value)
     {
-        if (!FalseVersion.IsFalse(value))
+        if (!CorruptVersion.IsCorrupt(value))
         {
             return false;
         }

@@ -17,7 +17,7 @@ public sealed record FaultProfile
     public required int PartitionEveryMs { get; init; }
 
     /// <summary>The kinds of link faults.</summary>
-    public required NetworkTroubles Troubles { get; init; }
+    public required LinkFaultKinds LinkFaults { get; init; }
 
     /// <summary>Mean time between crashes, in milliseconds; 0 for none.</summary>
     public required int CrashEveryMs { get; init; }
@@ -39,7 +39,7 @@ public sealed record FaultProfile
     public required int DiskStallPerMille { get; init; }
 
     /// <summary>How many pump passes in a thousand start late, because the thread is syncing the log, applying entries or answering callers.</summary>
-    public int PumpHeldUpPerMille { get; init; }
+    public int LoopStallPerMille { get; init; }
 
     /// <summary>How long a pump takes for each version that its state machine writes or drops, in microseconds; 0 for no time.</summary>
     public int ApplyUsPerStep { get; init; }
@@ -63,10 +63,10 @@ public sealed record FaultProfile
     public required int WipeEveryMs { get; init; }
 
     /// <summary>Whether one machine is made to believe that its state is wrong. Only if the membership is fixed and enough other machines may lead.</summary>
-    public required bool DeceivesOne { get; init; }
+    public required bool FalsifiesHashes { get; init; }
 
-    /// <summary>Whether the state of one machine is corrupted. Conditions as for <see cref="DeceivesOne"/>, and never in the same run.</summary>
-    public required bool ForgesState { get; init; }
+    /// <summary>Whether the state of one machine is corrupted. Conditions as for <see cref="FalsifiesHashes"/>, and never in the same run.</summary>
+    public required bool CorruptsState { get; init; }
 
     /// <summary>Operations that all clients together start per virtual second; 0 if each client waits a random time after its last answer.</summary>
     public int OperationsPerSecond { get; init; }
@@ -89,7 +89,7 @@ public sealed record FaultProfile
                 MaxDelayUs: random.OneIn(2) ? 300 : random.Between(300, 60_000),
                 SlowPerMille: Sometimes(random, 50),
                 IsOrdered: network.OneIn(2)),
-            Troubles = (NetworkTroubles)network.Between(1, (2 * (int)NetworkTroubles.Reconnect) - 1),
+            LinkFaults = (LinkFaultKinds)network.Between(1, (2 * (int)LinkFaultKinds.Reconnect) - 1),
             PartitionEveryMs = Sometimes(random, 500, 5_000),
             CrashEveryMs = Sometimes(random, 700, 8_000),
             PauseEveryMs = Sometimes(random, 1_000, 8_000),
@@ -100,8 +100,8 @@ public sealed record FaultProfile
             CatchUpBytes = random.OneIn(3) ? 1 << 20 : random.Between(1 << 10, 32 << 10),
             MembershipEveryMs = random.OneIn(4) ? 0 : (int)random.Between(200, 2_000),
             WipeEveryMs = Sometimes(random, 2_000, 8_000),
-            DeceivesOne = random.OneIn(2),
-            ForgesState = false,
+            FalsifiesHashes = random.OneIn(2),
+            CorruptsState = false,
         };
         bool isQuiet = profile.MembershipEveryMs == 0 && profile.Machines >= 3;
         RandomStream disks = new(seed, "fault profile of disks");
@@ -109,11 +109,11 @@ public sealed record FaultProfile
         return profile with
         {
             KeptLogBytes = logs.OneIn(2) ? 0 : logs.Between(4 << 10, 128 << 10),
-            DeceivesOne = profile.DeceivesOne && isQuiet,
-            ForgesState = !profile.DeceivesOne && isQuiet,
+            FalsifiesHashes = profile.FalsifiesHashes && isQuiet,
+            CorruptsState = !profile.FalsifiesHashes && isQuiet,
             DiskFullEveryMs = Sometimes(disks, 1_000, 6_000),
             ApplyUsPerStep = Sometimes(new RandomStream(seed, "fault profile of processors"), 20, 100),
-            PumpHeldUpPerMille = Sometimes(new RandomStream(seed, "fault profile of pumps"), 50),
+            LoopStallPerMille = Sometimes(new RandomStream(seed, "fault profile of pumps"), 50),
             Discovery = DiscoveryFaults.Draw(seed, mayChange: profile.MembershipEveryMs > 0),
             DamageEveryMs = isQuiet ? 0 : Sometimes(disks, 2_000, 10_000),
         };

@@ -14,9 +14,9 @@ internal sealed class MachineWorkers
     private readonly RandomStream _diskTimes;
     private readonly Action _runLog;
     private readonly Action _runLogOnce;
-    private bool _logPlanned;
-    private bool _snapshotsPlanned;
-    private bool _backlogsPlanned;
+    private bool _isLogScheduled;
+    private bool _isSnapshotScheduled;
+    private bool _isFetchScheduled;
 
     public MachineWorkers(World world, SimulatedMachine machine)
     {
@@ -35,36 +35,36 @@ internal sealed class MachineWorkers
     public void End()
     {
         Log = null;
-        _logPlanned = _snapshotsPlanned = _backlogsPlanned = false;
+        _isLogScheduled = _isSnapshotScheduled = _isFetchScheduled = false;
     }
 
     /// <summary>Schedules a run of each worker that has something to do.</summary>
-    public void Plan()
+    public void Schedule()
     {
-        if (!_logPlanned && Log!.HasWork)
+        if (!_isLogScheduled && Log!.HasWork)
         {
-            _logPlanned = true;
+            _isLogScheduled = true;
             bool stalls = _diskTimes.PerMille(_world.Profile.DiskStallPerMille) && !_world.IsHealed;
             _world.Coverage.Hit("disk stalled", stalls ? 1 : 0);
-            _machine.Plan(stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000), _runLog);
+            _machine.Schedule(stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000), _runLog);
         }
 
-        if (!_snapshotsPlanned && _machine.Replica!.SnapshotWorker.HasWork)
+        if (!_isSnapshotScheduled && _machine.Replica!.SnapshotWorker.HasWork)
         {
-            _snapshotsPlanned = true;
-            _machine.Plan(_diskTimes.Between(200, 5_000), () => OnDisk(RunSnapshots));
+            _isSnapshotScheduled = true;
+            _machine.Schedule(_diskTimes.Between(200, 5_000), () => OnDisk(RunSnapshots));
         }
 
-        if (!_backlogsPlanned && _machine.Replica!.LogFetchWorker.HasWork)
+        if (!_isFetchScheduled && _machine.Replica!.LogFetchWorker.HasWork)
         {
-            _backlogsPlanned = true;
-            _machine.Plan(_diskTimes.Between(50, 5_000), () => OnDisk(RunBacklogs));
+            _isFetchScheduled = true;
+            _machine.Schedule(_diskTimes.Between(50, 5_000), () => OnDisk(RunBacklogs));
         }
     }
 
     private void RunLogOnce()
     {
-        _logPlanned = false;
+        _isLogScheduled = false;
         LogCompletion? completion = Log!.RunOnce();
         _world.Trace.Note(_machine.Disk.Operations);
         if (completion is { } done)
@@ -75,13 +75,13 @@ internal sealed class MachineWorkers
 
     private void RunSnapshots()
     {
-        _snapshotsPlanned = false;
+        _isSnapshotScheduled = false;
         _machine.Replica!.SnapshotWorker.RunOnce(_machine.NowMs);
     }
 
     private void RunBacklogs()
     {
-        _backlogsPlanned = false;
+        _isFetchScheduled = false;
         _machine.Replica!.LogFetchWorker.RunOnce();
         _world.Coverage.Hit("entries read from disk for a follower");
     }
@@ -90,8 +90,8 @@ internal sealed class MachineWorkers
     {
         if (_world.TryRun(_machine, work))
         {
-            _machine.PlanPumpSoon();
-            Plan();
+            _machine.ScheduleLoopSoon();
+            Schedule();
         }
     }
 }

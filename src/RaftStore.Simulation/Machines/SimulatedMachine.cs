@@ -20,22 +20,22 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>Small segments, so that runs have many.</summary>
     public static readonly WalOptions Wal = new() { SegmentBytes = 128 << 10, MaxRecycledSegments = 1 };
 
-    private const long MaxPumpDelayUs = 150;
+    private const long MaxLoopDelayUs = 150;
 
     /// <summary>How long a pump's thread may be busy with other things: 20 ms for the log, 5 for applying, 5 for callers.</summary>
-    private const long MaxPumpHeldUpUs = 30_000;
+    private const long MaxLoopStallUs = 30_000;
 
     private const long TickUs = 10_000;
     private readonly World _world;
     private readonly RandomStream _random;
-    private readonly RandomStream _pumpTimes;
+    private readonly RandomStream _loopTimes;
     private readonly MachineWorkers _workers;
-    private readonly Departure _departure;
+    private readonly RemovalHandler _removal;
     private readonly int _clockPercent;
-    private readonly Action _runPump;
+    private readonly Action _runLoop;
     private DataDirectory? _directory;
     private WriteAheadLog? _wal;
-    private bool _pumpPlanned;
+    private bool _isLoopScheduled;
 
     /// <summary>Creates a machine that belongs to no cluster yet.</summary>
     /// <param name="number">The machine's number in the world, from 1.</param>
@@ -48,14 +48,14 @@ internal sealed class SimulatedMachine : IPeerTransport
         Name = name ?? World.NameOf(number);
         Address = address ?? World.AddressOf(number);
         _random = new RandomStream(world.Seed, $"machine {number}");
-        _pumpTimes = new RandomStream(world.Seed, $"pump times {number}");
+        _loopTimes = new RandomStream(world.Seed, $"pump times {number}");
         _workers = new MachineWorkers(world, this);
         Disk = new SimulatedDisk(new RandomStream(world.Seed, $"disk {number}"));
-        _departure = new Departure(world, this);
-        Exertion = new Exertion(world, this);
+        _removal = new RemovalHandler(world, this);
+        ApplyDelay = new ApplyDelay(world, this);
 
         // Created once, because it is scheduled repeatedly.
-        _runPump = RunPump;
+        _runLoop = RunLoop;
         int drift = world.Profile.MaxDriftPercent;
         _clockPercent = 100 + (drift == 0 ? 0 : (int)_random.Between(-drift, drift));
     }
@@ -76,13 +76,13 @@ internal sealed class SimulatedMachine : IPeerTransport
     public bool HasLeft { get; private set; }
 
     /// <summary>True if it stays broken in the second phase.</summary>
-    public bool IsDark { get; private set; }
+    public bool IsOffForGood { get; private set; }
 
     /// <summary>True once its disk was damaged: any start may refuse it.</summary>
     public bool IsDamaged { get; set; }
 
     /// <summary>True if it is running or may be started.</summary>
-    public bool MayRun => !Id.IsNone && !IsWiped && !HasLeft && !IsDark;
+    public bool MayRun => !Id.IsNone && !IsWiped && !HasLeft && !IsOffForGood;
 
     /// <summary>The identity of its first start; null until it joins.</summary>
     public NodeIdentity? Identity { get; private set; }
@@ -90,7 +90,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     public SimulatedDisk Disk { get; }
 
     /// <summary>How busy its pump is.</summary>
-    public Exertion Exertion { get; }
+    public ApplyDelay ApplyDelay { get; }
 
     /// <summary>The process, or null while the machine is down.</summary>
     public Replica? Replica { get; private set; }
@@ -103,7 +103,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     public bool IsPaused { get; private set; }
 
     /// <summary>Counts the process's lives. Events scheduled for an earlier life do not happen.</summary>
-    public int Life { get; private set; }
+    public int Incarnation { get; private set; }
 
     /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
     public long NowMs => 1_000_000L * Number + (_world.Events.NowUs * _clockPercent / 100 / 1000);
@@ -112,18 +112,18 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
         directory.WriteIdentity(identity);
-        SpeakFor(identity);
+        AssumeIdentity(identity);
     }
 
     /// <summary>Its disk now has this identity, and the machine is the member that the identity names.</summary>
-    public void SpeakFor(NodeIdentity identity)
+    public void AssumeIdentity(NodeIdentity identity)
     {
         Identity = identity;
         Id = identity.Node;
     }
 
     /// <summary>Its disk is lost, and with it a member that never ran.</summary>
-    public void LoseAs(NodeId id)
+    public void MarkLost(NodeId id)
     {
         Id = id;
         IsWiped = true;
@@ -144,15 +144,15 @@ internal sealed class SimulatedMachine : IPeerTransport
             return;
         }
 
-        Life++;
+        Incarnation++;
         if (_world.TryBoot(this, Boot))
         {
-            _world.Trace.Tell($"{Id} starts: term {Replica!.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}");
+            _world.Trace.Print($"{Id} starts: term {Replica!.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}");
             _world.OnStarted(this);
             _world.Coverage.Hit("clock ran fast or slow", _clockPercent == 100 ? 0 : 1);
             _world.Network.Restarted(Id);
-            PlanPump(0);
-            PlanTick(Life);
+            ScheduleLoop(0);
+            ScheduleTick(Incarnation);
         }
     }
 
@@ -163,7 +163,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         End();
         Disk.PowerCut();
         _world.Coverage.Hit("machine lost power");
-        _world.Trace.Tell($"{Id} loses power ({Disk.SectorsLost - lostBefore} unsynced sectors lost)");
+        _world.Trace.Print($"{Id} loses power ({Disk.SectorsLost - lostBefore} unsynced sectors lost)");
     }
 
     /// <summary>Ends the process; the machine keeps running, and nothing it wrote is lost.</summary>
@@ -171,7 +171,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         End();
         Disk.ProcessKilled();
-        _world.Trace.Tell($"{Id} stops: {why}");
+        _world.Trace.Print($"{Id} stops: {why}");
     }
 
     /// <summary>Destroys the disk with everything on it, and ends the process.</summary>
@@ -180,13 +180,13 @@ internal sealed class SimulatedMachine : IPeerTransport
         End();
         Disk.Wipe();
         IsWiped = true;
-        _world.Trace.Tell($"{Id} loses its disk");
+        _world.Trace.Print($"{Id} loses its disk");
     }
 
     /// <summary>Cuts the power permanently.</summary>
-    public void GoDark()
+    public void PowerOffForGood()
     {
-        IsDark = true;
+        IsOffForGood = true;
         if (IsUp)
         {
             PowerCut();
@@ -204,17 +204,17 @@ internal sealed class SimulatedMachine : IPeerTransport
     public void Pause()
     {
         IsPaused = true;
-        _world.Trace.Tell($"{Id} is paused");
+        _world.Trace.Print($"{Id} is paused");
     }
 
     public void Resume()
     {
         IsPaused = false;
-        _world.Trace.Tell($"{Id} resumes");
+        _world.Trace.Print($"{Id} resumes");
         if (IsUp)
         {
-            PlanPump(0);
-            _workers.Plan();
+            ScheduleLoop(0);
+            _workers.Schedule();
         }
     }
 
@@ -227,7 +227,7 @@ internal sealed class SimulatedMachine : IPeerTransport
             throw new SimulationFailureException($"machine {Id} refuses a frame of {from}, which arrived unchanged: {error}");
         }
 
-        PlanPumpSoon();
+        ScheduleLoopSoon();
     }
 
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _world.Network.Send(Id, to, channel, frame);
@@ -239,22 +239,22 @@ internal sealed class SimulatedMachine : IPeerTransport
     }
 
     /// <summary>Schedules a pump pass soon, because there is input.</summary>
-    public void PlanPump(long delayUs)
+    public void ScheduleLoop(long delayUs)
     {
-        if (_pumpPlanned || !IsUp)
+        if (_isLoopScheduled || !IsUp)
         {
             return;
         }
 
-        _pumpPlanned = true;
-        Plan(Math.Max(delayUs, Exertion.LeftUs), _runPump);
+        _isLoopScheduled = true;
+        Schedule(Math.Max(delayUs, ApplyDelay.LeftUs), _runLoop);
     }
 
     /// <summary>Schedules a pump pass for when its thread wakes up, or has finished its other work.</summary>
-    public void PlanPumpSoon()
+    public void ScheduleLoopSoon()
     {
-        long delayUs = _random.Between(1, MaxPumpDelayUs);
-        PlanPump(!_pumpPlanned && _pumpTimes.PerMille(_world.Profile.PumpHeldUpPerMille) ? _pumpTimes.Between(delayUs, MaxPumpHeldUpUs) : delayUs);
+        long delayUs = _random.Between(1, MaxLoopDelayUs);
+        ScheduleLoop(!_isLoopScheduled && _loopTimes.PerMille(_world.Profile.LoopStallPerMille) ? _loopTimes.Between(delayUs, MaxLoopStallUs) : delayUs);
     }
 
     private void Boot()
@@ -262,7 +262,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         _directory = DataDirectory.Open(Disk, DataPath);
         NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
         WalOptions wal = new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
-        RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => Exertion.NowUs);
+        RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => ApplyDelay.NowUs);
         _wal = recovered.Log;
         _world.OnRecovered(Id, recovered);
         _workers.Log = recovered.Start.Log;
@@ -279,7 +279,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     private void End()
     {
-        Life++;
+        Incarnation++;
         Replica = null;
         _workers.End();
         _wal?.Dispose();
@@ -287,14 +287,14 @@ internal sealed class SimulatedMachine : IPeerTransport
         _directory?.Dispose();
         _directory = null;
         IsPaused = false;
-        _departure.Reset();
-        _pumpPlanned = false;
+        _removal.Reset();
+        _isLoopScheduled = false;
         _world.OnEnded(this);
     }
 
-    private void RunPump()
+    private void RunLoop()
     {
-        _pumpPlanned = false;
+        _isLoopScheduled = false;
         if (!_world.TryRunLoop(this))
         {
             return;
@@ -302,36 +302,36 @@ internal sealed class SimulatedMachine : IPeerTransport
 
         if (Replica!.Status.IsRemoved)
         {
-            _departure.Begin($"an entry up to {Replica.Status.AppliedIndex} of its own log says so");
+            _removal.Begin($"an entry up to {Replica.Status.AppliedIndex} of its own log says so");
         }
 
-        _workers.Plan();
+        _workers.Schedule();
     }
 
-    private void PlanTick(int life)
+    private void ScheduleTick(int incarnation)
     {
         _world.Events.After(TickUs, Tick);
         void Tick()
         {
-            if (life == Life)
+            if (incarnation == Incarnation)
             {
-                PlanPump(0);
+                ScheduleLoop(0);
                 _world.Events.After(TickUs, Tick);
-                _departure.Dial();
+                _removal.Dial();
             }
         }
     }
 
     /// <summary>Schedules an action in this life of the process, which does not run while the process is paused.</summary>
-    public void Plan(long delayUs, Action happen)
+    public void Schedule(long delayUs, Action happen)
     {
-        int life = Life;
-        _world.Events.After(delayUs, () => HappenIn(life, happen));
+        int incarnation = Incarnation;
+        _world.Events.After(delayUs, () => RunIn(incarnation, happen));
     }
 
-    private void HappenIn(int life, Action happen)
+    private void RunIn(int incarnation, Action happen)
     {
-        if (life != Life)
+        if (incarnation != Incarnation)
         {
             return;
         }
@@ -339,7 +339,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         if (IsPaused)
         {
             // The process is paused, so the event waits until it resumes.
-            _world.Events.After(TickUs, () => HappenIn(life, happen));
+            _world.Events.After(TickUs, () => RunIn(incarnation, happen));
             return;
         }
 

@@ -68,7 +68,7 @@ internal abstract class World
     public SimulatedMachine? Machine(NodeId id) => _byId.GetValueOrDefault(id);
 
     /// <summary>A running machine; null if there is none.</summary>
-    public SimulatedMachine? DrawUp(RandomStream random)
+    public SimulatedMachine? DrawRunning(RandomStream random)
     {
         List<SimulatedMachine> up = [.. _machines.Where(machine => machine.IsUp)];
         return up.Count == 0 ? null : up[random.Below(up.Count)];
@@ -102,17 +102,17 @@ internal abstract class World
     }
 
     /// <summary>From now on this machine is the founder that its own disk names.</summary>
-    public void AdmitFounder(SimulatedMachine machine, NodeIdentity identity)
+    public void AddInitialMember(SimulatedMachine machine, NodeIdentity identity)
     {
-        machine.SpeakFor(identity);
+        machine.AssumeIdentity(identity);
         Register(identity.Node, machine);
         machine.Start();
     }
 
     /// <summary>A founder is lost before it ever ran as a member: its id is never given out again.</summary>
-    public void LoseFounder(SimulatedMachine machine, NodeId id)
+    public void LoseInitialMember(SimulatedMachine machine, NodeId id)
     {
-        machine.LoseAs(id);
+        machine.MarkLost(id);
         Register(id, machine);
     }
 

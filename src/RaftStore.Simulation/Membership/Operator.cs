@@ -16,11 +16,11 @@ internal sealed class Operator
     private const long MaxTimeoutMs = 6_000;
 
     private readonly World _world;
-    private readonly MembershipWorks _membership;
+    private readonly MembershipWorkload _membership;
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    public Operator(World world, MembershipWorks membership, ClusterInvariants invariants, int number)
+    public Operator(World world, MembershipWorkload membership, ClusterInvariants invariants, int number)
     {
         _world = world;
         _membership = membership;
@@ -36,7 +36,7 @@ internal sealed class Operator
             return;
         }
 
-        if (_world.DrawUp(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
+        if (_world.DrawRunning(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
         {
             Begin();
         }
@@ -45,7 +45,7 @@ internal sealed class Operator
     private bool TryDoSomething(SimulatedMachine asked, Configuration members) => _random.Below(14) switch
     {
         < 4 => TryBringIn(members),
-        4 => TryAddNobody(asked, members),
+        4 => TryAddAbsentMember(asked, members),
         < 7 => TryPromote(asked, members),
         < 10 => TryRemove(asked, members),
         10 => Change(asked, new UpdateMember(Any(members).Id, null, $"http://client-{_random.Below(1000)}", null)),
@@ -64,7 +64,7 @@ internal sealed class Operator
     }
 
     // A member that nobody ever starts: it must never become a voter.
-    private bool TryAddNobody(SimulatedMachine asked, Configuration members)
+    private bool TryAddAbsentMember(SimulatedMachine asked, Configuration members)
     {
         string name = $"nobody-{_random.NextBits():x}";
         return members.Members.Length < MaxMembers && members.Learners.Length < 2
@@ -74,7 +74,7 @@ internal sealed class Operator
     private bool TryPromote(SimulatedMachine asked, Configuration members)
     {
         // A promotion succeeds only if enough voters answer. After one is lost, a leader may still count it for a while.
-        return !members.Learners.IsEmpty && !_membership.IsMourning
+        return !members.Learners.IsEmpty && !_membership.IsDiskLossRecent
             && Change(asked, new PromoteLearner(members.Learners[_random.Below(members.Learners.Length)].Id));
     }
 
@@ -83,7 +83,7 @@ internal sealed class Operator
         NodeId leader = asked.Replica!.Status.Leader;
         NodeId id = members.IsMember(leader) && _random.OneIn(3) ? leader : Any(members).Id;
         bool isShrinking = members.IsVoter(id) && members.VoterIds.Length <= 3 && !_random.OneIn(4);
-        if (isShrinking || !_membership.Budget.CanRemove(id) || _membership.IsMourning)
+        if (isShrinking || !_membership.Budget.CanRemove(id) || _membership.IsDiskLossRecent)
         {
             return false;
         }
@@ -94,9 +94,9 @@ internal sealed class Operator
 
     private bool Change(SimulatedMachine asked, MembershipChange change)
     {
-        _membership.Run(Errand.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
+        _membership.Run(AdminOperation.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
         {
-            _world.Trace.Tell($"an operator asks {asked.Id} to {InWords(change)}: {PlainWords.Of(outcome.Result)}");
+            _world.Trace.Print($"an operator asks {asked.Id} to {Description(change)}: {IdentifierFormatter.Of(outcome.Result)}");
             _world.Coverage.Hit($"operator was told {outcome.Result}");
             _invariants.Told(change, outcome);
             _world.Coverage.Hit("learner lagged and was not promoted", outcome.Result == AdminResult.NotCaughtUp ? 1 : 0);
@@ -109,11 +109,11 @@ internal sealed class Operator
     private bool Transfer(SimulatedMachine asked, Configuration members)
     {
         NodeId target = _random.OneIn(4) ? NodeId.None : Any(members).Id;
-        _membership.Run(Errand.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
+        _membership.Run(AdminOperation.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
         {
-            _world.Trace.Tell(
+            _world.Trace.Print(
                 $"an operator asks {asked.Id} to make {(target.IsNone ? "another machine" : target)} lead: "
-                + $"{PlainWords.Of(outcome.Result)}{(outcome.Result == AdminResult.Done ? $", {outcome.Member}" : "")}");
+                + $"{IdentifierFormatter.Of(outcome.Result)}{(outcome.Result == AdminResult.Done ? $", {outcome.Member}" : "")}");
             _world.Coverage.Hit("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
             _world.Coverage.Hit("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
             _world.Coverage.Hit("transfer refused", outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0);
@@ -122,7 +122,7 @@ internal sealed class Operator
         return true;
     }
 
-    private static string InWords(MembershipChange change) => change switch
+    private static string Description(MembershipChange change) => change switch
     {
         AddLearner add => $"add {add.Name}",
         PromoteLearner promote => $"promote {promote.Id}",

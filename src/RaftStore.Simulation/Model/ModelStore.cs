@@ -2,13 +2,12 @@ using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
-using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Model;
 
 /// <summary>The parts of a result that the model predicts.</summary>
-internal readonly record struct ModelAnswer(KvStatus Status, long Revision, long Version, long Lease);
+internal readonly record struct ModelResult(KvStatus Status, long Revision, long Version, long Lease);
 
 /// <summary>A lease of the model.</summary>
 /// <param name="SettledUpTo">If it serves as a session: its keys up to this sequence number are refused.</param>
@@ -16,12 +15,12 @@ internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingle
 
 /// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real one. It knows the commands that the
 /// workload sends, and no limits: a run reaches none.</summary>
-internal sealed class ModelStore(ClusterInvariants invariants)
+internal sealed class ModelStore(Coverage coverage)
 {
     /// <summary>The only lock.</summary>
     public const string LockName = "job";
 
-    private readonly Dictionary<string, ModelAnswer> _remembered = [];
+    private readonly Dictionary<string, ModelResult> _remembered = [];
     private long _nextLease;
     private long _expiryTerm;
 
@@ -32,14 +31,14 @@ internal sealed class ModelStore(ClusterInvariants invariants)
     /// <summary>The lock's queue. The first claim holds it, and only that one has a token.</summary>
     public List<(long Lease, long Token)> Claims { get; } = [];
 
-    public ModelAnswer Apply(long index, long timeMs, ReadOnlySpan<byte> command)
+    public ModelResult Apply(long index, long timeMs, ReadOnlySpan<byte> command)
     {
         _nextLease = index * GrantLeaseCommand.IdsPerEntry;
         Keys.BeginEntry(timeMs);
         return Apply(command);
     }
 
-    private ModelAnswer Apply(ReadOnlySpan<byte> command) => command[0] switch
+    private ModelResult Apply(ReadOnlySpan<byte> command) => command[0] switch
     {
         KvTransaction.Kind => Transact(command),
         RangeQueryCodec.Kind => Answer(),
@@ -58,9 +57,9 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
     };
 
-    private ModelAnswer Answer(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
+    private ModelResult Answer(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
 
-    private ModelAnswer Upgrade(RulesVersion rules)
+    private ModelResult Upgrade(RulesVersion rules)
     {
         Keys.Rules = rules > Keys.Rules ? rules : Keys.Rules;
         return Answer();
@@ -74,7 +73,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         _ => null,
     };
 
-    private ModelAnswer Put(PutCommand put)
+    private ModelResult Put(PutCommand put)
     {
         if (RefusalOf(put) is { } refusal)
         {
@@ -91,7 +90,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         return Answer(version: Keys.Put(put.Key, put.KeepsValue ? was.Value.Span : put.Value, lease));
     }
 
-    private ModelAnswer Delete(KeyRange range)
+    private ModelResult Delete(KeyRange range)
     {
         foreach (KvItem item in Keys.Live.Where(item => range.Contains(item.Key.Span)).ToList())
         {
@@ -110,7 +109,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         }
     }
 
-    private ModelAnswer Transact(ReadOnlySpan<byte> command)
+    private ModelResult Transact(ReadOnlySpan<byte> command)
     {
         _ = TransactionPlan.Read(command.ToArray(), out TransactionPlan plan);
         bool holds = plan.Compares.All(Holds);
@@ -119,13 +118,13 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         {
             if (CommandLayout.TryRead(operation.Span, out PutCommand put) && RefusalOf(put) is { } refusal)
             {
-                invariants.Coverage.Hit("transaction refused as a whole");
+                coverage.Hit("transaction refused as a whole");
                 return Answer(refusal);
             }
         }
 
         operations.ForEach(operation => Apply(operation.Span));
-        invariants.Coverage.Hit(holds ? "transaction took its first branch" : "transaction took its second branch");
+        coverage.Hit(holds ? "transaction took its first branch" : "transaction took its second branch");
         return Answer(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
     }
 
@@ -145,7 +144,7 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         return _nextLease++;
     }
 
-    private ModelAnswer Renew(long id)
+    private ModelResult Renew(long id)
     {
         if (!Leases.TryGetValue(id, out ModelLease? lease))
         {
@@ -156,20 +155,20 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         return Answer(lease: id);
     }
 
-    private ModelAnswer End(long id, bool hasExpired)
+    private ModelResult End(long id, bool hasExpired)
     {
         Keys.Live.Where(item => item.Lease == id).ToList().ForEach(item => Keys.Delete(item, hasExpired ? id : 0));
         Claims.RemoveAll(claim => claim.Lease == id);
         if (Claims is [(long next, 0), ..])
         {
             Claims[0] = (next, Keys.TakeRevision());
-            invariants.Coverage.Hit("lock passed to the next in its queue");
+            coverage.Hit("lock passed to the next in its queue");
         }
 
         return Answer(Leases.Remove(id) ? KvStatus.Done : KvStatus.LeaseNotFound);
     }
 
-    private ModelAnswer Expire(ExpireLeasesCommand expire)
+    private ModelResult Expire(ExpireLeasesCommand expire)
     {
         if (expire.Term != _expiryTerm && Leases.Count > 0)
         {
@@ -186,14 +185,14 @@ internal sealed class ModelStore(ClusterInvariants invariants)
         return Answer();
     }
 
-    private ModelAnswer Acquire(long ttlMs)
+    private ModelResult Acquire(long ttlMs)
     {
         Claims.Add((Grant(ttlMs), Claims.Count == 0 ? Keys.TakeRevision() : 0));
         return Answer(version: Claims[^1].Token, lease: Claims[^1].Lease);
     }
 
     // A run is too short for a result to be forgotten because of its age.
-    private ModelAnswer Once(IdempotentCommand once)
+    private ModelResult Once(IdempotentCommand once)
     {
         bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);
         if (isOpen && !_remembered.ContainsKey(once.Key))

@@ -6,7 +6,7 @@ internal sealed class Link
     private const int Channels = 3;
 
     /// <summary>The number of obstacles in the way.</summary>
-    public int Obstacles { get; set; }
+    public int Partitions { get; set; }
 
     /// <summary>True while the sender uses connections that the receiver no longer has: everything it sends vanishes.</summary>
     public bool IsHalfOpen { get; set; }
@@ -15,7 +15,7 @@ internal sealed class Link
     public long BytesPerSecond { get; set; }
 
     /// <summary>When a frame was last lost, refused, overtaken or repeated, or the connections were replaced; -1 before that.</summary>
-    public long TroubledUs { get; set; } = -1;
+    public long LastFaultUs { get; set; } = -1;
 
     /// <summary>The connections by channel.</summary>
     public Connection[] Connections { get; } = [.. Enumerable.Range(0, Channels).Select(_ => new Connection())];

@@ -19,7 +19,7 @@ public sealed class SimulatedNetwork
     private readonly RandomStream _random;
     private readonly Action<NodeId, NodeId, PeerChannel, byte[]> _deliver;
     private readonly Dictionary<(NodeId From, NodeId To), Link> _links = [];
-    private readonly List<Obstacle> _raised = [];
+    private readonly List<Partition> _raised = [];
 
     /// <summary>Creates a network that passes arriving frames to <paramref name="deliver"/> (from, to, channel, frame).</summary>
     public SimulatedNetwork(EventHeap events, RandomStream random, Action<NodeId, NodeId, PeerChannel, byte[]> deliver)
@@ -39,24 +39,24 @@ public sealed class SimulatedNetwork
     public NetworkCounts Counts { get; } = new();
 
     /// <summary>Adds an obstacle; does nothing if it is already there.</summary>
-    public void Raise(Obstacle obstacle)
+    public void Raise(Partition partition)
     {
-        if (!obstacle.IsRaised)
+        if (!partition.IsRaised)
         {
-            obstacle.IsRaised = true;
-            _raised.Add(obstacle);
-            Count(obstacle, 1);
+            partition.IsRaised = true;
+            _raised.Add(partition);
+            Count(partition, 1);
         }
     }
 
     /// <summary>Removes an obstacle; does nothing if it is already gone.</summary>
-    public void Clear(Obstacle obstacle)
+    public void Clear(Partition partition)
     {
-        if (obstacle.IsRaised)
+        if (partition.IsRaised)
         {
-            obstacle.IsRaised = false;
-            _raised.Remove(obstacle);
-            Count(obstacle, -1);
+            partition.IsRaised = false;
+            _raised.Remove(partition);
+            Count(partition, -1);
         }
     }
 
@@ -98,10 +98,10 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>True if that direction is cut.</summary>
-    public bool IsCut(NodeId from, NodeId to) => LinkOf(from, to).Obstacles > 0;
+    public bool IsCut(NodeId from, NodeId to) => LinkOf(from, to).Partitions > 0;
 
     /// <summary>The last time when a frame in that direction may have been lost, repeated or out of order; -1 if never.</summary>
-    public long TroubledUs(NodeId from, NodeId to) => LinkOf(from, to).TroubledUs;
+    public long LastFaultUs(NodeId from, NodeId to) => LinkOf(from, to).LastFaultUs;
 
     /// <summary>Sends a copy of a frame.</summary>
     /// <returns>False if it was refused because the queue before a narrow link is full.</returns>
@@ -143,14 +143,14 @@ public sealed class SimulatedNetwork
             connection.LastArrivalUs = Math.Max(connection.LastArrivalUs, atUs);
 
             // The receiver keeps the memory, so a repeated frame must not share it.
-            Plan(link, from, to, channel, isReplayed ? (byte[])bytes.Clone() : bytes, atUs);
+            Schedule(link, from, to, channel, isReplayed ? (byte[])bytes.Clone() : bytes, atUs);
         }
 
         if (isReplayed)
         {
             Counts.Replayed++;
             Trouble(link);
-            Plan(link, from, to, channel, bytes, _events.NowUs + waitUs + DrawDelayUs());
+            Schedule(link, from, to, channel, bytes, _events.NowUs + waitUs + DrawDelayUs());
         }
 
         return true;
@@ -198,9 +198,9 @@ public sealed class SimulatedNetwork
         return _random.PerMille(Faults.SlowPerMille) ? delayUs + _random.Between(0, MaxSlowUs) : delayUs;
     }
 
-    private void Plan(Link link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => _events.At(atUs, () =>
+    private void Schedule(Link link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => _events.At(atUs, () =>
     {
-        if (link.Obstacles > 0)
+        if (link.Partitions > 0)
         {
             Counts.Cut++;
             Trouble(link);
@@ -210,7 +210,7 @@ public sealed class SimulatedNetwork
         _deliver(from, to, channel, bytes);
     });
 
-    private void Trouble(Link link) => link.TroubledUs = _events.NowUs;
+    private void Trouble(Link link) => link.LastFaultUs = _events.NowUs;
 
     private void MakeAnew(Link link)
     {
@@ -218,11 +218,11 @@ public sealed class SimulatedNetwork
         Trouble(link);
     }
 
-    private void Count(Obstacle obstacle, int change)
+    private void Count(Partition partition, int change)
     {
-        foreach ((NodeId from, NodeId to) in obstacle.Directions)
+        foreach ((NodeId from, NodeId to) in partition.Directions)
         {
-            LinkOf(from, to).Obstacles += change;
+            LinkOf(from, to).Partitions += change;
         }
     }
 

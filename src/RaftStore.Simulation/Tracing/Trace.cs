@@ -39,7 +39,7 @@ public sealed class Trace
     }
 
     /// <summary>Adds a line to the story, and to the hash.</summary>
-    public void Tell(string line)
+    public void Print(string line)
     {
         foreach (char letter in line)
         {

@@ -40,8 +40,8 @@ public enum ExchangeOutcome
 /// <param name="Outcome">What the client was told.</param>
 /// <param name="Node">The node's name.</param>
 /// <param name="SentUs">A time before the request was sent, in microseconds on the clock that all clients share.</param>
-/// <param name="AnsweredUs">A time after the answer arrived or the client gave up.</param>
-public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string Node, long SentUs, long AnsweredUs)
+/// <param name="CompletedUs">A time after the answer arrived or the client gave up.</param>
+public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string Node, long SentUs, long CompletedUs)
 {
     /// <summary>The lease that a grant returned. Sessions and locks have one too.</summary>
     public long Lease { get; init; }
@@ -66,5 +66,5 @@ public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string
 
     /// <summary>Names the request in a report.</summary>
     public override string ToString() =>
-        FormattableString.Invariant($"the {Kind.ToString().ToLowerInvariant()} at {Node} ({SentUs / 1e6:0.000} to {AnsweredUs / 1e6:0.000} s)");
+        FormattableString.Invariant($"the {Kind.ToString().ToLowerInvariant()} at {Node} ({SentUs / 1e6:0.000} to {CompletedUs / 1e6:0.000} s)");
 }

@@ -10,10 +10,10 @@ public static class LeaseModel
     public const int Keys = 3;
 
     /// <summary>The first broken rule; null if there is none.</summary>
-    public static Breach? Check(Tenure lease) => Check(lease, Invariant($"lease {lease.Grant.Lease}"));
+    public static RuleViolation? Check(Lifetime lease) => Check(lease, Invariant($"lease {lease.Grant.Lease}"));
 
     /// <summary>The same for anything that lives by a lease.</summary>
-    internal static Breach? Check(Tenure lease, string subject)
+    internal static RuleViolation? Check(Lifetime lease, string subject)
     {
         long safeUntilUs = lease.SafeUntilUs();
         bool hadKeys = false;
@@ -22,13 +22,13 @@ public static class LeaseModel
         {
             if (exchange.Keys is not (0 or Keys))
             {
-                return new Breach(subject, "had only some of its keys", Invariant($"{exchange} found {exchange.Keys} of {Keys}"));
+                return new RuleViolation(subject, "had only some of its keys", Invariant($"{exchange} found {exchange.Keys} of {Keys}"));
             }
 
             bool isAlive = exchange.IsDone && (exchange.Kind != ExchangeKind.Read || exchange.Keys > 0);
             if (isAlive && end is not null)
             {
-                return new Breach(subject, "came back", $"it was gone after {end}, but {exchange} found it");
+                return new RuleViolation(subject, "came back", $"it was gone after {end}, but {exchange} found it");
             }
 
             // An empty list proves nothing until the keys are known to have been written.
@@ -39,7 +39,7 @@ public static class LeaseModel
             }
         }
 
-        return end?.AnsweredUs < safeUntilUs
-            ? new Breach(subject, "ended early", Invariant($"it had to last until {safeUntilUs / 1e6:0.000} s, but {end} found it gone")) : null;
+        return end?.CompletedUs < safeUntilUs
+            ? new RuleViolation(subject, "ended early", Invariant($"it had to last until {safeUntilUs / 1e6:0.000} s, but {end} found it gone")) : null;
     }
 }

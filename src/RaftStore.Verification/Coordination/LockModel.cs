@@ -9,51 +9,51 @@ public static class LockModel
 {
     /// <summary>The broken rules; empty if there are none.</summary>
     /// <param name="holds">All acknowledged holds on one lock, in any order.</param>
-    public static IEnumerable<Breach> Check(IEnumerable<Tenure> holds)
+    public static IEnumerable<RuleViolation> Check(IEnumerable<Lifetime> holds)
     {
-        Tenure[] byToken = [.. holds.OrderByDescending(TokenOf)];
+        Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
         // Of the grants with a higher token: the one with the lowest token, and the one that was answered first.
         (Exchange Next, Exchange First)? later = null;
-        foreach (Tenure hold in byToken)
+        foreach (Lifetime hold in byToken)
         {
-            Breach? breach = later is var (next, first) ? Compare(hold, revisions[TokenOf(hold)].DefaultIfEmpty().Max(), next, first) : null;
-            if ((breach ?? LeaseModel.Check(hold, SubjectOf(hold))) is { } found)
+            RuleViolation? violation = later is var (next, first) ? Compare(hold, revisions[TokenOf(hold)].DefaultIfEmpty().Max(), next, first) : null;
+            if ((violation ?? LeaseModel.Check(hold, SubjectOf(hold))) is { } found)
             {
                 yield return found;
             }
 
-            later = (hold.Grant, later?.First.AnsweredUs < hold.Grant.AnsweredUs ? later.Value.First : hold.Grant);
+            later = (hold.Grant, later?.First.CompletedUs < hold.Grant.CompletedUs ? later.Value.First : hold.Grant);
         }
     }
 
-    private static Breach? Compare(Tenure hold, long lastWriteRevision, Exchange next, Exchange first)
+    private static RuleViolation? Compare(Lifetime hold, long lastWriteRevision, Exchange next, Exchange first)
     {
         string subject = SubjectOf(hold);
         if (next.Revision == TokenOf(hold))
         {
-            return new Breach(subject, "was granted twice", $"by {hold.Grant} and by {next}");
+            return new RuleViolation(subject, "was granted twice", $"by {hold.Grant} and by {next}");
         }
 
-        if (first.AnsweredUs < hold.Grant.SentUs)
+        if (first.CompletedUs < hold.Grant.SentUs)
         {
-            return new Breach(subject, "came after a higher one", Invariant($"{first} got token {first.Revision} before {hold.Grant}"));
+            return new RuleViolation(subject, "came after a higher one", Invariant($"{first} got token {first.Revision} before {hold.Grant}"));
         }
 
         // A token is the revision of its grant, so this rule needs no clock.
         if (lastWriteRevision >= next.Revision)
         {
-            return new Breach(subject, "wrote after a later grant", Invariant($"it wrote revision {lastWriteRevision}, but {next} got token {next.Revision}"));
+            return new RuleViolation(subject, "wrote after a later grant", Invariant($"it wrote revision {lastWriteRevision}, but {next} got token {next.Revision}"));
         }
 
         long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Exchanges.Last(exchange => exchange.IsDone).SentUs);
-        return first.AnsweredUs >= heldUntilUs ? null : new Breach(
+        return first.CompletedUs >= heldUntilUs ? null : new RuleViolation(
             subject, "overlapped another holder", Invariant($"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"));
     }
 
     /// <summary>The acknowledged writes and the ones they replaced, which reveal writes whose clients got no answer or a wrong one.</summary>
-    private static IEnumerable<(long Token, long Revision)> AppliedWrites(Tenure hold)
+    private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
         foreach (Exchange write in hold.Exchanges.Where(exchange => exchange is { Kind: ExchangeKind.Write, IsDone: true }))
         {
@@ -65,7 +65,7 @@ public static class LockModel
         }
     }
 
-    private static long TokenOf(Tenure hold) => hold.Grant.Revision;
+    private static long TokenOf(Lifetime hold) => hold.Grant.Revision;
 
-    private static string SubjectOf(Tenure hold) => Invariant($"lock token {TokenOf(hold)}");
+    private static string SubjectOf(Lifetime hold) => Invariant($"lock token {TokenOf(hold)}");
 }

@@ -10,11 +10,11 @@ public static class SessionModel
     public const int ResultsKept = 2;
 
     /// <summary>The first broken rule; null if there is none.</summary>
-    public static Breach? Check(Tenure session)
+    public static RuleViolation? Check(Lifetime session)
     {
         string subject = Invariant($"session {session.Grant.Lease}");
         Dictionary<long, long> firstSentUs = new() { [0] = session.Grant.SentUs };
-        Dictionary<long, Exchange> answers = [];
+        Dictionary<long, Exchange> responses = [];
         long newest = 0;
         foreach (Exchange exchange in session.Exchanges)
         {
@@ -24,19 +24,19 @@ public static class SessionModel
             switch (exchange.Kind, exchange.Outcome)
             {
                 case (ExchangeKind.Write, ExchangeOutcome.Done)
-                    when answers.TryGetValue(sequence, out Exchange? first) && (first.Revision, first.Version) != (exchange.Revision, exchange.Version):
-                    return new Breach(subject, "gave two answers", Invariant($"for number {sequence}, {Answer(first)}, but {Answer(exchange)}"));
+                    when responses.TryGetValue(sequence, out Exchange? first) && (first.Revision, first.Version) != (exchange.Revision, exchange.Version):
+                    return new RuleViolation(subject, "gave two answers", Invariant($"for number {sequence}, {Answer(first)}, but {Answer(exchange)}"));
                 case (ExchangeKind.Write, ExchangeOutcome.Done) when exchange.Version != sequence:
-                case (ExchangeKind.Read, ExchangeOutcome.Done) when exchange.Version < answers.Count || exchange.Version > newest:
-                    return new Breach(subject, "did not apply each write once", Invariant($"after write {newest}, {exchange} got version {exchange.Version}"));
+                case (ExchangeKind.Read, ExchangeOutcome.Done) when exchange.Version < responses.Count || exchange.Version > newest:
+                    return new RuleViolation(subject, "did not apply each write once", Invariant($"after write {newest}, {exchange} got version {exchange.Version}"));
                 case (ExchangeKind.Write, ExchangeOutcome.Done):
-                    answers.TryAdd(sequence, exchange);
+                    responses.TryAdd(sequence, exchange);
                     break;
 
                 // The write before this one renewed the session, and a result is remembered for as long as a session lives.
                 case (ExchangeKind.Write, ExchangeOutcome.Gone)
-                    when sequence > newest - ResultsKept && exchange.AnsweredUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
-                    return new Breach(subject, "was forgotten early", Invariant($"for number {sequence}, {exchange} got session-expired"));
+                    when sequence > newest - ResultsKept && exchange.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
+                    return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {exchange} got session-expired"));
             }
         }
 

@@ -3,7 +3,7 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Verification.Keys;
 
 /// <summary>What an operation proves about its key at the moment it takes effect.</summary>
-internal enum Need
+internal enum Requirement
 {
     /// <summary>Nothing.</summary>
     Any,
@@ -43,7 +43,7 @@ internal sealed record KeyEvent
     /// <summary>The operation; a range operation has one event for each of its keys.</summary>
     public required Operation Source { get; init; }
 
-    public Need Need { get; init; }
+    public Requirement Requirement { get; init; }
 
     public Effect Effect { get; init; }
 
@@ -81,9 +81,9 @@ internal sealed record KeyEvent
         Revision = -1,
         Floor = Floor.None,
         // The condition is still known, but what a delete observed is not.
-        Need = Source.Condition switch
-        { { IsAbsent: true } => Need.Absent, { IsExists: true } => Need.Present, { IsRevision: true } => Need.Revision,
-            _ => Need.Any
+        Requirement = Source.Condition switch
+        { { IsAbsent: true } => Requirement.Absent, { IsExists: true } => Requirement.Present, { IsRevision: true } => Requirement.Revision,
+            _ => Requirement.Any
         },
     };
 }

@@ -21,7 +21,7 @@ internal static class KeyEvents
             return Conditioned(blank with { Effect = EffectOf(operation), Written = WrittenBy(operation), IsCertain = false });
         }
 
-        blank = blank with { To = operation.AnsweredAt, Revision = operation.Revision };
+        blank = blank with { To = operation.CompletedAt, Revision = operation.Revision };
         if (!operation.IsWrite)
         {
             return Read(blank, operation, operation.Value, operation.ModRevision);
@@ -30,7 +30,7 @@ internal static class KeyEvents
         if (operation.Changed)
         {
             KeyEvent done = Conditioned(blank with { Effect = EffectOf(operation), Written = WrittenBy(operation) });
-            return operation.Kind == OperationKind.Delete && done.Need == Need.Any ? done with { Need = Need.Present } : done;
+            return operation.Kind == OperationKind.Delete && done.Requirement == Requirement.Any ? done with { Requirement = Requirement.Present } : done;
         }
 
         return Failed(blank, operation, out contradiction);
@@ -49,13 +49,13 @@ internal static class KeyEvents
         KeyEvent blank = new() { Source = operation, From = operation.InvokedAt, Floor = floor };
         if (operation.Kind == OperationKind.Range)
         {
-            return Read(blank with { To = operation.AnsweredAt, Revision = operation.Revision }, operation, item?.Value, item?.ModRevision ?? 0);
+            return Read(blank with { To = operation.CompletedAt, Revision = operation.Revision }, operation, item?.Value, item?.ModRevision ?? 0);
         }
 
         // The answer does not say which of its keys a deletion found, unless it found none.
         return isUnknown ? blank with { Effect = Effect.Delete, IsCertain = false }
-            : operation.Changed ? blank with { Effect = Effect.Delete, To = operation.AnsweredAt, Revision = operation.Revision }
-            : blank with { Need = Need.Absent, To = operation.AnsweredAt, Revision = operation.Revision };
+            : operation.Changed ? blank with { Effect = Effect.Delete, To = operation.CompletedAt, Revision = operation.Revision }
+            : blank with { Requirement = Requirement.Absent, To = operation.CompletedAt, Revision = operation.Revision };
     }
 
     private static KeyEvent Read(KeyEvent blank, Operation operation, string? value, long modRevision)
@@ -63,7 +63,7 @@ internal static class KeyEvents
         bool isPast = operation.AtRevision >= 0;
         return blank with
         {
-            Need = value is null ? Need.Absent : Need.Value,
+            Requirement = value is null ? Requirement.Absent : Requirement.Value,
             Seen = value,
             SeenRevision = value is null ? -1 : modRevision,
             Revision = isPast ? operation.AtRevision : blank.Revision,
@@ -73,9 +73,9 @@ internal static class KeyEvents
 
     private static KeyEvent Conditioned(KeyEvent blank) => blank.Source.Condition switch
     {
-        { IsAbsent: true } => blank with { Need = Need.Absent },
-        { IsExists: true } => blank with { Need = Need.Present },
-        { IsRevision: true } condition => blank with { Need = Need.Revision, SeenRevision = condition.Revision },
+        { IsAbsent: true } => blank with { Requirement = Requirement.Absent },
+        { IsExists: true } => blank with { Requirement = Requirement.Present },
+        { IsRevision: true } condition => blank with { Requirement = Requirement.Revision, SeenRevision = condition.Revision },
         _ => blank,
     };
 
@@ -88,7 +88,7 @@ internal static class KeyEvents
         if (condition.IsNone)
         {
             contradiction = operation.Kind == OperationKind.Put ? "an unconditional put was answered as if it had changed nothing" : null;
-            return blank with { Need = Need.Absent };
+            return blank with { Requirement = Requirement.Absent };
         }
 
         bool heldAfterAll = (condition.IsAbsent && current == 0) || (condition.IsExists && current > 0)
@@ -101,10 +101,10 @@ internal static class KeyEvents
             return null;
         }
 
-        return condition.IsExists || current == 0 ? blank with { Need = Need.Absent }
-            : current > 0 ? blank with { Need = Need.Revision, SeenRevision = current }
-            : condition.IsAbsent ? blank with { Need = Need.Present }
-            : blank with { Need = Need.NotRevision, SeenRevision = condition.Revision };
+        return condition.IsExists || current == 0 ? blank with { Requirement = Requirement.Absent }
+            : current > 0 ? blank with { Requirement = Requirement.Revision, SeenRevision = current }
+            : condition.IsAbsent ? blank with { Requirement = Requirement.Present }
+            : blank with { Requirement = Requirement.NotRevision, SeenRevision = condition.Revision };
     }
 
     private static Effect EffectOf(Operation operation) => operation.Kind == OperationKind.Put ? Effect.Write : Effect.Delete;

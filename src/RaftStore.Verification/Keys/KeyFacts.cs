@@ -29,7 +29,7 @@ internal sealed class KeyFacts
 
     /// <summary>True if the key's state is known at every revision without a search, because every write that may matter has a known revision.</summary>
     public bool IsSettled => Events.TrueForAll(HasKnownPlace)
-        && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(TellsOfUnseen));
+        && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 
     /// <summary>Collects the facts that the events prove by themselves.</summary>
     public static KeyFacts Of(string key, IEnumerable<KeyEvent> events)
@@ -44,7 +44,7 @@ internal sealed class KeyFacts
         {
             if (entry.Seen is not null)
             {
-                facts.See(new Sighting(entry.Source, entry.Seen, entry.SeenRevision));
+                facts.See(new Observation(entry.Source, entry.Seen, entry.SeenRevision));
             }
         }
 
@@ -77,23 +77,23 @@ internal sealed class KeyFacts
     public void AddRefused(Operation put) => _refused.TryAdd(put.Value!, put);
 
     /// <summary>Adds an observation of a value.</summary>
-    public void See(Sighting sighting)
+    public void See(Observation observation)
     {
-        (Operation by, string value, long modRevision) = sighting;
+        (Operation by, string value, long modRevision) = observation;
         if (!_writers.TryGetValue(value, out KeyEvent? writer))
         {
             Contradict(_refused.TryGetValue(value, out Operation? refused)
-                ? new Contradiction($"'{Wording.Short(Key)}' held '{Wording.Short(value)}', the value of a write that was answered as not applied", refused, by)
-                : new Contradiction($"'{Wording.Short(Key)}' held '{Wording.Short(value)}', which no write explains", by));
+                ? new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}', the value of a write that was answered as not applied", refused, by)
+                : new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}', which no write explains", by));
             return;
         }
 
-        if (by.Outcome == OperationOutcome.Ok && by.AnsweredAt < writer.From)
+        if (by.Outcome == OperationOutcome.Ok && by.CompletedAt < writer.From)
         {
-            Contradict(new Contradiction($"'{Wording.Short(Key)}' held '{Wording.Short(value)}' before any client had begun to write it", by, writer.Source));
+            Contradict(new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}' before any client had begun to write it", by, writer.Source));
         }
 
-        if (!_firstSeen.TryGetValue(value, out Operation? first) || by.AnsweredAt < first.AnsweredAt)
+        if (!_firstSeen.TryGetValue(value, out Operation? first) || by.CompletedAt < first.CompletedAt)
         {
             _firstSeen[value] = by;
         }
@@ -104,7 +104,7 @@ internal sealed class KeyFacts
             if (writer.Floor.Revision >= modRevision)
             {
                 Contradict(new Contradiction(
-                    $"'{Wording.Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been answered before "
+                    $"'{OperationFormatter.Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been answered before "
                     + $"that write began", writer.Floor.By!, writer.Source, by));
             }
         }
@@ -114,7 +114,7 @@ internal sealed class KeyFacts
     public bool HasSeen(string value) => _firstSeen.ContainsKey(value);
 
     /// <summary>When the value was first seen; the end of time if never.</summary>
-    public long SeenAt(string value) => _firstSeen.TryGetValue(value, out Operation? first) ? first.AnsweredAt : long.MaxValue;
+    public long SeenAt(string value) => _firstSeen.TryGetValue(value, out Operation? first) ? first.CompletedAt : long.MaxValue;
 
     /// <summary>The value that a revision wrote to this key; null if unknown.</summary>
     public string? ValueOf(long revision) => _values.GetValueOrDefault(revision);
@@ -128,7 +128,7 @@ internal sealed class KeyFacts
             ? told.Revision : -1;
 
     /// <summary>The answer that told the revision of a write.</summary>
-    public Operation TellerOf(KnownWrite write) => write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
+    public Operation WitnessOf(KnownWrite write) => write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
         ? told.By : write.Event.Source;
 
     /// <summary>The effective writes of known revision, in order. Call it after adding everything.</summary>
@@ -161,15 +161,15 @@ internal sealed class KeyFacts
             || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == Effect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
 
     /// <summary>Whether a write of a value that nobody saw may be the only explanation.</summary>
-    private bool TellsOfUnseen(KeyEvent entry) => entry.Need is Need.Present or Need.NotRevision
-        || (entry.Need == Need.Revision && ValueOf(entry.SeenRevision) is null);
+    private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is Requirement.Present or Requirement.NotRevision
+        || (entry.Requirement == Requirement.Revision && ValueOf(entry.SeenRevision) is null);
 
     private void Learn(string value, long revision, Operation by)
     {
         if (!_revisions.TryAdd(value, (revision, by)) && _revisions[value].Revision != revision)
         {
             Contradict(new Contradiction(
-                $"the answers say that '{Wording.Short(value)}' was written to '{Wording.Short(Key)}' at revision {_revisions[value].Revision} and at revision "
+                $"the answers say that '{OperationFormatter.Short(value)}' was written to '{OperationFormatter.Short(Key)}' at revision {_revisions[value].Revision} and at revision "
                 + $"{revision}: it took effect twice, or one answer is wrong", _revisions[value].By, by));
         }
 
@@ -177,7 +177,7 @@ internal sealed class KeyFacts
         {
             string other = _values[revision];
             Contradict(new Contradiction(
-                $"the answers say that revision {revision} of '{Wording.Short(Key)}' wrote both '{Wording.Short(other)}' and '{Wording.Short(value)}'",
+                $"the answers say that revision {revision} of '{OperationFormatter.Short(Key)}' wrote both '{OperationFormatter.Short(other)}' and '{OperationFormatter.Short(value)}'",
                 _revisions[other].By, by));
         }
     }

@@ -61,7 +61,7 @@ public sealed record Operation
     public required long InvokedAt { get; init; }
 
     /// <summary>When the answer arrived, on the same clock; meaningless if the outcome is unknown.</summary>
-    public long AnsweredAt { get; init; } = long.MaxValue;
+    public long CompletedAt { get; init; } = long.MaxValue;
 
     /// <summary>The outcome.</summary>
     public required OperationOutcome Outcome { get; init; }

@@ -21,7 +21,7 @@ internal sealed class HistoryDrawing
 
     private readonly List<Bar> _bars = [];
     private readonly SortedDictionary<int, (double Y, int Rows)> _lanes = [];
-    private readonly BrokenTime _time;
+    private readonly TimeAxis _time;
     private readonly long _unitsPerSecond;
     private readonly string _key;
     private readonly double _height;
@@ -31,9 +31,9 @@ internal sealed class HistoryDrawing
         _unitsPerSecond = unitsPerSecond;
         _key = violation.Key;
         Operation[] piece = [.. violation.Piece.Take(MaxPiece)];
-        long lastEnd = piece.Max(operation => operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : operation.AnsweredAt);
-        long End(Operation operation) => operation.Outcome == OperationOutcome.Unknown ? Math.Max(lastEnd, operation.InvokedAt) : operation.AnsweredAt;
-        _time = new BrokenTime(
+        long lastEnd = piece.Max(operation => operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : operation.CompletedAt);
+        long End(Operation operation) => operation.Outcome == OperationOutcome.Unknown ? Math.Max(lastEnd, operation.InvokedAt) : operation.CompletedAt;
+        _time = new TimeAxis(
             piece.Select(operation => (operation.InvokedAt, operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation))), Left,
             Width);
         HashSet<Operation> pieceSet = new(piece, ReferenceEqualityComparer.Instance);
@@ -106,9 +106,9 @@ internal sealed class HistoryDrawing
 
     private void DrawTime(StringBuilder svg)
     {
-        for (int i = 0; i < _time.Stretches.Count; i++)
+        for (int i = 0; i < _time.Periods.Count; i++)
         {
-            (long from, long to, double x, double width) = _time.Stretches[i];
+            (long from, long to, double x, double width) = _time.Periods[i];
             int marks = Math.Max(1, (int)(width / 130));
             for (int mark = 0; mark <= marks; mark++)
             {
@@ -146,7 +146,7 @@ internal sealed class HistoryDrawing
             _ => operation.IsWrite && !operation.Changed ? "refused" : "ok",
         };
         double width = Math.Max(5, bar.Right - bar.X);
-        string tip = bar.Number > 0 ? $"{bar.Number}. {Wording.Tell(operation, _unitsPerSecond, _key)}" : Wording.Tell(operation, _unitsPerSecond, _key);
+        string tip = bar.Number > 0 ? $"{bar.Number}. {OperationFormatter.Describe(operation, _unitsPerSecond, _key)}" : OperationFormatter.Describe(operation, _unitsPerSecond, _key);
         svg.Append(CultureInfo.InvariantCulture,
             $"<g><title>{Html.Escape(tip)}</title><rect class=\"bar {kind}{(bar.Number > 0 ? " piece" : string.Empty)}\" x=\"{Html.Number(bar.X)}\" "
             + $"y=\"{Html.Number(bar.Y)}\" width=\"{Html.Number(width)}\" height=\"{BarHeight}\" rx=\"4\"/>");
@@ -166,8 +166,8 @@ internal sealed class HistoryDrawing
 
     private string Caption(Operation operation) => operation.Kind switch
     {
-        OperationKind.Get => operation.Value is null ? "read: none" : $"read {Wording.Short(operation.Value)}",
-        OperationKind.Put => $"write {Wording.Short(operation.Value!)}",
+        OperationKind.Get => operation.Value is null ? "read: none" : $"read {OperationFormatter.Short(operation.Value)}",
+        OperationKind.Put => $"write {OperationFormatter.Short(operation.Value!)}",
         OperationKind.Delete => "delete",
         OperationKind.Range => $"list: {(Wording.Seen(operation, _key) is { } item ? Wording.Short(item.Value) : "none")}",
         OperationKind.DeleteRange => "delete range",

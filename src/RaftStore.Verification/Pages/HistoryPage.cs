@@ -8,7 +8,7 @@ namespace RaftStore.Verification.Pages;
 public static class HistoryPage
 {
     /// <summary>Maximum number of operations that a violation describes one by one.</summary>
-    private const int MaxTold = Search.DeadEnd.MaxOrder;
+    private const int MaxDescribed = Search.DeadEnd.MaxOrder;
 
     /// <summary>Returns a section for each violation: the drawing, the operations in sentences, and why no order explains them. Use it in a page with
     /// <see cref="PageStyle"/>.</summary>
@@ -24,7 +24,7 @@ public static class HistoryPage
                 ? "<p class=\"soft\">The fault needs every one of the marked operations.</p>\n"
                 : "<p class=\"soft\">There was no time to shorten this fully: some of the marked operations may not matter.</p>\n");
             html.Append("<div class=\"scroll\">").Append(HistoryDrawing.Svg(violation, history, unitsPerSecond)).Append("</div>\n").Append(Legend);
-            int told = Math.Min(violation.Piece.Count, MaxTold);
+            int told = Math.Min(violation.Piece.Count, MaxDescribed);
             html.Append("<ol class=\"told\">");
             foreach (string sentence in violation.Sentences.Take(told))
             {

@@ -63,9 +63,9 @@ internal sealed class LinearizationSearch
         _observersLeft = new int[problem.Values + 1];
         foreach (Placed operation in _operations)
         {
-            if (operation.Need == Need.Value)
+            if (operation.Requirement == Requirement.Value)
             {
-                _observersLeft[operation.NeedValue]++;
+                _observersLeft[operation.RequiredValue]++;
             }
         }
     }
@@ -98,7 +98,7 @@ internal sealed class LinearizationSearch
                 return SearchEnd.GaveUp;
             }
 
-            if (resumeAt < 0 && TryPlaceLooker())
+            if (resumeAt < 0 && TryPlaceRead())
             {
                 continue;
             }
@@ -130,7 +130,7 @@ internal sealed class LinearizationSearch
     public string ValueOf(int number) => Array.Find(_operations, operation => operation.Writes == number).Event.Written!;
 
     /// <summary>Places a read, if its observation is true here.</summary>
-    private bool TryPlaceLooker()
+    private bool TryPlaceRead()
     {
         for (int i = _order.First; i >= 0; i = _order.After(i))
         {
@@ -148,10 +148,10 @@ internal sealed class LinearizationSearch
     /// here, the operations before it meet the same state without it. Otherwise it still changes nothing for the key, but an answer at revision S forces
     /// every later write to have a higher revision. If the read fits here, it cannot fit after any later write of known revision; if it saw a value, it
     /// cannot fit after any later write at all. The remaining case is a key that existed and then did not (or the reverse) between here and the read's other
-    /// place. That requires a put of unknown revision, or, for <see cref="Need.NotRevision"/>, any write of unknown revision.</summary>
+    /// place. That requires a put of unknown revision, or, for <see cref="Requirement.NotRevision"/>, any write of unknown revision.</summary>
     private bool MayBeForced(in Placed placed, in SearchState after) =>
-        after == _state || placed.Revision < 0 || placed.Need is Need.Value
-            || (placed.Need is Need.Absent or Need.Present && !_problem.HasPutOfUnknownRevision);
+        after == _state || placed.Revision < 0 || placed.Requirement is Requirement.Value
+            || (placed.Requirement is Requirement.Absent or Requirement.Present && !_problem.HasPutOfUnknownRevision);
 
     /// <summary>Places the next candidate, alone or after optional writes.</summary>
     private bool TryPlaceNext(int resumeAt, int resumeChain)
@@ -185,17 +185,17 @@ internal sealed class LinearizationSearch
     private bool Fits(int operation, in SearchState state)
     {
         ref readonly Placed placed = ref _operations[operation];
-        return placed.Need switch
+        return placed.Requirement switch
         {
-            Need.Any => true,
-            Need.Absent => state.Value == SearchState.Absent,
-            Need.Present => state.Value != SearchState.Absent,
-            Need.Value => state.Value == placed.NeedValue,
-            Need.NotRevision => state.Value != placed.NeedValue,
+            Requirement.Any => true,
+            Requirement.Absent => state.Value == SearchState.Absent,
+            Requirement.Present => state.Value != SearchState.Absent,
+            Requirement.Value => state.Value == placed.RequiredValue,
+            Requirement.NotRevision => state.Value != placed.RequiredValue,
             // No known write has this revision, so it may belong to a write whose revision is unknown.
-            Need.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
+            Requirement.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
                 && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
-            _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Need, null),
+            _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
         };
     }
 
@@ -208,7 +208,7 @@ internal sealed class LinearizationSearch
         }
 
         ref readonly Placed placed = ref _operations[operation];
-        if (placed.Need == Need.Revision)
+        if (placed.Requirement == Requirement.Revision)
         {
             state = state with { MinRevision = placed.Event.SeenRevision, IsBound = true };
         }
@@ -216,7 +216,7 @@ internal sealed class LinearizationSearch
         long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
         if (placed.Effect == Effect.None)
         {
-            after = state with { AnsweredAt = Math.Max(state.AnsweredAt, placed.Revision) };
+            after = state with { CompletedAt = Math.Max(state.CompletedAt, placed.Revision) };
             return placed.Revision < 0 || (placed.Revision >= state.MinRevision && placed.Revision < nextRevision);
         }
 
@@ -225,7 +225,7 @@ internal sealed class LinearizationSearch
             return true;
         }
 
-        if (!MayEnd(state, seenByItself: placed.Need == Need.Value)
+        if (!MayEnd(state, seenByItself: placed.Requirement == Requirement.Value)
             || (placed.Revision >= 0 && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation)))
         {
             return false;
@@ -239,7 +239,7 @@ internal sealed class LinearizationSearch
 
     private static bool TryWrite(in SearchState state, int value, long revision, long floor, long nextRevision, out SearchState after)
     {
-        long least = revision >= 0 ? revision : Math.Max(Math.Max(state.MinRevision, state.AnsweredAt), floor) + 1;
+        long least = revision >= 0 ? revision : Math.Max(Math.Max(state.MinRevision, state.CompletedAt), floor) + 1;
         after = state with { Value = value, MinRevision = least, IsBound = false };
         return after.MinRevision < nextRevision;
     }
@@ -313,9 +313,9 @@ internal sealed class LinearizationSearch
         _placedBits[operation >> 6] |= 1UL << (operation & 63);
         _last = Math.Max(_last, operation);
         _knownNext += placed.Effect != Effect.None && placed.Revision >= 0 ? 1 : 0;
-        if (placed.Need == Need.Value)
+        if (placed.Requirement == Requirement.Value)
         {
-            _observersLeft[placed.NeedValue]--;
+            _observersLeft[placed.RequiredValue]--;
         }
     }
 
@@ -330,9 +330,9 @@ internal sealed class LinearizationSearch
             _last = frame.Last;
             _order.Unlift(frame.Operation);
             _placedBits[frame.Operation >> 6] &= ~(1UL << (frame.Operation & 63));
-            if (_operations[frame.Operation].Need == Need.Value)
+            if (_operations[frame.Operation].Requirement == Requirement.Value)
             {
-                _observersLeft[_operations[frame.Operation].NeedValue]++;
+                _observersLeft[_operations[frame.Operation].RequiredValue]++;
             }
 
             if (!frame.IsForced)
@@ -366,7 +366,7 @@ internal sealed class LinearizationSearch
             ? [.. _frames.Reverse().Select(frame => _operations[frame.Operation].Event)] : [];
         int value = _state.Value;
         KeyEvent[] awaited = [.. Enumerable.Range(0, _operations.Length)
-            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Need == Need.Value && _operations[i].NeedValue == value)
+            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == Requirement.Value && _operations[i].RequiredValue == value)
             .Select(i => _operations[i].Event)
             .Except(next)];
         Furthest = new DeadEnd(_frames.Count, placed, _state, next, awaited);

@@ -38,7 +38,7 @@ internal sealed class SearchCache(long maxBytes)
         _header[2] = unchecked((ulong)state.MinRevision);
         _header[3] = ((ulong)(uint)use.Deletes << 32) | (uint)use.Puts;
         _header[4] = ((ulong)(uint)use.PutsIfAbsent << 32) | (uint)use.PutsIfExists;
-        _header[5] = unchecked((ulong)state.AnsweredAt);
+        _header[5] = unchecked((ulong)state.CompletedAt);
         ReadOnlySpan<ulong> words = placed.AsSpan(from, length);
 
         int slot = Find(words);

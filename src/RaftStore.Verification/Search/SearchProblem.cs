@@ -6,11 +6,11 @@ namespace RaftStore.Verification.Search;
 /// <param name="Event">Its observation and its effect.</param>
 /// <param name="From">The earliest time of its effect: when it was sent, or when the write that it saw was sent.</param>
 /// <param name="To">The latest time of its effect: its answer, or the first answer that shows its effect.</param>
-/// <param name="Need">What it requires of the state before it.</param>
-/// <param name="NeedValue">For <see cref="Need.Value"/> and <see cref="Need.NotRevision"/>: the number of the value, from 1.</param>
+/// <param name="Requirement">What it requires of the state before it.</param>
+/// <param name="RequiredValue">For <see cref="Requirement.Value"/> and <see cref="Requirement.NotRevision"/>: the number of the value, from 1.</param>
 /// <param name="Writes">The number of the value it writes; 0 for a deletion and for an operation without effect.</param>
 /// <param name="Revision">The revision it created, or, if it has no effect, the revision of its answer; -1 if unknown.</param>
-internal readonly record struct Placed(KeyEvent Event, long From, long To, Need Need, int NeedValue, int Writes, long Revision)
+internal readonly record struct Placed(KeyEvent Event, long From, long To, Requirement Requirement, int RequiredValue, int Writes, long Revision)
 {
     public Effect Effect => Event.Effect;
 }
@@ -32,7 +32,7 @@ internal enum OptionalKind
 /// effect. The operation directly after u either looks at the state or does not. If it does not, it overwrites u's effect unseen (only unconditional writes
 /// do not look, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation looks
 /// and is satisfied by u's effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision:
-/// <see cref="Need.Present"/>, <see cref="Need.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation ends after
+/// <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation ends after
 /// it was sent. In the same way a deletion is needed only before an operation that found the key absent (or no longer at some revision), or before an
 /// optional put that is conditional on absence and itself needed.
 /// </para>
@@ -125,12 +125,12 @@ internal sealed class SearchProblem
 
     private static Placed Place(KeyFacts facts, KeyEvent entry, Dictionary<string, int> numbers)
     {
-        Need need = entry.Need;
+        Requirement need = entry.Requirement;
         string? value = entry.Seen;
-        if (need is Need.Revision or Need.NotRevision)
+        if (need is Requirement.Revision or Requirement.NotRevision)
         {
             value = facts.ValueOf(entry.SeenRevision);
-            need = need == Need.Revision ? (value is null ? Need.Revision : Need.Value) : value is null ? Need.Any : Need.NotRevision;
+            need = need == Requirement.Revision ? (value is null ? Requirement.Revision : Requirement.Value) : value is null ? Requirement.Any : Requirement.NotRevision;
         }
 
         int number = value is null ? 0 : numbers[value];
@@ -142,7 +142,7 @@ internal sealed class SearchProblem
             from = facts.NewestUpTo(entry.Revision)?.Event.From ?? long.MinValue;
         }
 
-        if (need == Need.Value)
+        if (need == Requirement.Value)
         {
             from = Math.Max(from, facts.WriterOf(value!).From);
         }
@@ -161,9 +161,9 @@ internal sealed class SearchProblem
 
         foreach (Placed one in placed)
         {
-            if (one.Need == Need.Value)
+            if (one.Requirement == Requirement.Value)
             {
-                ends[one.NeedValue] = Math.Min(ends[one.NeedValue], one.To);
+                ends[one.RequiredValue] = Math.Min(ends[one.RequiredValue], one.To);
             }
         }
 
@@ -179,10 +179,10 @@ internal sealed class SearchProblem
     private static void Sift(Placed[] placed, List<KeyEvent> uncertain, KeyFacts facts, Dictionary<string, int> numbers, out KeyEvent[][] optional,
         out Dictionary<int, KeyEvent[]> conditional)
     {
-        long presenceUntil = placed.Where(one => one.Need is Need.Present or Need.NotRevision or Need.Revision).Select(one => one.To)
+        long presenceUntil = placed.Where(one => one.Requirement is Requirement.Present or Requirement.NotRevision or Requirement.Revision).Select(one => one.To)
             .DefaultIfEmpty(long.MinValue).Max();
-        long absenceUntil = placed.Where(one => one.Need is Need.Absent or Need.NotRevision).Select(one => one.To).DefaultIfEmpty(long.MinValue).Max();
-        bool hasPutIfAbsent = uncertain.Exists(entry => entry is { Effect: Effect.Write, Need: Need.Absent } && entry.From <= presenceUntil);
+        long absenceUntil = placed.Where(one => one.Requirement is Requirement.Absent or Requirement.NotRevision).Select(one => one.To).DefaultIfEmpty(long.MinValue).Max();
+        bool hasPutIfAbsent = uncertain.Exists(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Absent } && entry.From <= presenceUntil);
         absenceUntil = hasPutIfAbsent ? Math.Max(absenceUntil, presenceUntil) : absenceUntil;
 
         List<KeyEvent> needed = [.. uncertain.Where(entry => entry.From <= (entry.Effect == Effect.Write ? presenceUntil : absenceUntil))
@@ -191,13 +191,13 @@ internal sealed class SearchProblem
         [
             // A deletion conditional on a revision that no known write created may have met an unseen put. Here it counts as unconditional, which can only
             // make the check more lenient.
-            [.. needed.Where(entry => entry is { Effect: Effect.Delete } && (entry.Need != Need.Revision || facts.ValueOf(entry.SeenRevision) is null))],
-            [.. needed.Where(entry => entry is { Effect: Effect.Write, Need: Need.Any })],
-            [.. needed.Where(entry => entry is { Effect: Effect.Write, Need: Need.Absent })],
-            [.. needed.Where(entry => entry is { Effect: Effect.Write, Need: Need.Present })],
+            [.. needed.Where(entry => entry is { Effect: Effect.Delete } && (entry.Requirement != Requirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],
+            [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Any })],
+            [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Absent })],
+            [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Present })],
         ];
         conditional = needed
-            .Where(entry => entry.Need == Need.Revision)
+            .Where(entry => entry.Requirement == Requirement.Revision)
             .Select(entry => (Entry: entry, Value: facts.ValueOf(entry.SeenRevision)))
             .Where(pair => pair.Value is not null && numbers.ContainsKey(pair.Value))
             .GroupBy(pair => numbers[pair.Value!], pair => pair.Entry)

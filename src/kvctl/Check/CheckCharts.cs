@@ -34,9 +34,9 @@ internal sealed class CheckCharts
             _buckets[i] = new Bucket();
         }
 
-        foreach (Operation operation in summary.History.Where(operation => operation.AnsweredAt < summary.DrivenUs))
+        foreach (Operation operation in summary.History.Where(operation => operation.CompletedAt < summary.DrivenUs))
         {
-            _buckets[(int)(operation.AnsweredAt / _bucketUs)].Add(operation);
+            _buckets[(int)(operation.CompletedAt / _bucketUs)].Add(operation);
         }
     }
 
@@ -248,7 +248,7 @@ internal sealed class CheckCharts
             {
                 case OperationOutcome.Ok:
                     Ok++;
-                    _latencies.Add(operation.AnsweredAt - operation.InvokedAt);
+                    _latencies.Add(operation.CompletedAt - operation.InvokedAt);
                     break;
                 case OperationOutcome.NotApplied:
                     NotApplied++;

@@ -118,12 +118,12 @@ internal static class CheckReport
 
         json.WriteEndObject();
         json.WriteStartArray("violations");
-        foreach (Breach breach in summary.Coordination.Breaches)
+        foreach (RuleViolation violation in summary.Coordination.Breaches)
         {
             json.WriteStartObject();
-            json.WriteString("key", breach.Subject);
-            json.WriteString("title", breach.Title);
-            json.WriteString("text", breach.Text);
+            json.WriteString("key", violation.Subject);
+            json.WriteString("title", violation.Title);
+            json.WriteString("text", violation.Text);
             json.WriteEndObject();
         }
 
@@ -188,7 +188,7 @@ internal static class CheckReport
         }
     }
 
-    private static IEnumerable<string> Breaches(CheckSummary summary) => summary.Coordination.Breaches.Select(breach => breach.Text);
+    private static IEnumerable<string> Breaches(CheckSummary summary) => summary.Coordination.Breaches.Select(violation => violation.Text);
 
     private static string? Unanswered(CheckSummary summary) => summary.CountOf(OperationOutcome.Ok) == summary.History.Count ? null
         : "Not every request was answered: a node that is down, cut off or without a leader refuses or stays silent. That costs time, not data: a cluster "
@@ -236,7 +236,7 @@ internal static class CheckReport
         foreach (IGrouping<string, Operation> group in summary.History.GroupBy(NameOf).OrderBy(group => group.Key, StringComparer.Ordinal))
         {
             long[] latencies = [.. group.Where(operation => operation.Outcome == OperationOutcome.Ok)
-                .Select(operation => operation.AnsweredAt - operation.InvokedAt).Order()];
+                .Select(operation => operation.CompletedAt - operation.InvokedAt).Order()];
             string At(double share) => latencies.Length == 0
                 ? "" : string.Create(CultureInfo.InvariantCulture,
                 $"{latencies[(int)Math.Min(latencies.Length - 1, latencies.Length * share)] / 1000.0:0.0} ms");

@@ -71,8 +71,8 @@ internal sealed record CheckSummary
     {
         long last = 0;
         (long From, long To) longest = (0, 0);
-        foreach (long at in History.Where(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Ok && operation.AnsweredAt <= DrivenUs)
-            .Select(operation => operation.AnsweredAt).Order().Append(DrivenUs))
+        foreach (long at in History.Where(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Ok && operation.CompletedAt <= DrivenUs)
+            .Select(operation => operation.CompletedAt).Order().Append(DrivenUs))
         {
             longest = at - last > longest.To - longest.From ? (last, at) : longest;
             last = at;

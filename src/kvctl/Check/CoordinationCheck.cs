@@ -35,16 +35,16 @@ internal sealed class CoordinationCheck
     /// <summary>Judges the answers. The clients must have stopped.</summary>
     public CoordinationResult Judge()
     {
-        Tenure[] leases = TenuresOf<LeaseUser>();
-        Tenure[] sessions = TenuresOf<SessionUser>();
-        Tenure[] holds = TenuresOf<LockUser>();
-        IEnumerable<Breach> breaches = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<Breach>()
+        Lifetime[] leases = TenuresOf<LeaseUser>();
+        Lifetime[] sessions = TenuresOf<SessionUser>();
+        Lifetime[] holds = TenuresOf<LockUser>();
+        IEnumerable<RuleViolation> violations = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<RuleViolation>()
             .Concat(LockModel.Check(holds).Reverse());
         IGrouping<long, Exchange>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
             .Where(same => same.Any(write => write.IsDone))];
         (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length)];
         return new CoordinationResult(
-            [.. breaches.GroupBy(breach => breach.Title).SelectMany(rule => rule.Take(MaxBreachesPerRule))],
+            [.. violations.GroupBy(violation => violation.Title).SelectMany(rule => rule.Take(MaxBreachesPerRule))],
             [
                 ("leases", "leases", leases.Length),
                 ("leasesExpired", "leases that expired", leases.Count(HasExpired)),
@@ -58,13 +58,13 @@ internal sealed class CoordinationCheck
             [.. kinds.Where(kind => kind.Count == 0).Select(kind => kind.Name)]);
     }
 
-    private static bool HasExpired(Tenure lease) =>
+    private static bool HasExpired(Lifetime lease) =>
         lease.Exchanges.FirstOrDefault(exchange => exchange.Kind == ExchangeKind.Release || exchange.Outcome == ExchangeOutcome.Gone)
             is { Outcome: ExchangeOutcome.Gone };
 
-    private static IEnumerable<Exchange> Writes(Tenure tenure) => tenure.Exchanges.Where(exchange => exchange.Kind == ExchangeKind.Write);
+    private static IEnumerable<Exchange> Writes(Lifetime lifetime) => lifetime.Exchanges.Where(exchange => exchange.Kind == ExchangeKind.Write);
 
-    private Tenure[] TenuresOf<T>() where T : CoordinationClient => [.. _clients.OfType<T>().SelectMany(client => client.Tenures)];
+    private Lifetime[] TenuresOf<T>() where T : CoordinationClient => [.. _clients.OfType<T>().SelectMany(client => client.Tenures)];
 }
 
 /// <summary>What the check of leases, sessions and locks found.</summary>
@@ -72,4 +72,4 @@ internal sealed class CoordinationCheck
 /// <param name="Counts">How much was checked, each with its name in JSON and its label for people.</param>
 /// <param name="Unchecked">Those of "leases", "sessions" and "locks" that no client could use.</param>
 internal sealed record CoordinationResult(
-    IReadOnlyList<Breach> Breaches, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);
+    IReadOnlyList<RuleViolation> Breaches, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

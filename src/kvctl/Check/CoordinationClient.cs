@@ -14,7 +14,7 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
     private int _node;
 
     /// <summary>Everything that was granted to this client.</summary>
-    public List<Tenure> Tenures { get; } = [];
+    public List<Lifetime> Tenures { get; } = [];
 
     /// <summary>The lease that is left to revoke; 0 for none.</summary>
     public long OpenLease { get; private set; }
@@ -45,7 +45,7 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
     protected List<Exchange> Begin(Exchange grant, long ttlMs)
     {
         List<Exchange> exchanges = [grant];
-        Tenures.Add(new Tenure(ttlMs * 1000, exchanges));
+        Tenures.Add(new Lifetime(ttlMs * 1000, exchanges));
         OpenLease = grant.Lease;
         return exchanges;
     }
@@ -77,7 +77,7 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
         NodeConnection node = NextNode();
         long sentUs = load.NowUs;
         (bool IsOk, byte[] Body)? answer = await node.SendAsync(message);
-        Exchange unknown = new(request.Kind, ExchangeOutcome.Unknown, node.Node.Name, SentUs: sentUs, AnsweredUs: load.NowUs);
+        Exchange unknown = new(request.Kind, ExchangeOutcome.Unknown, node.Node.Name, SentUs: sentUs, CompletedUs: load.NowUs);
         try
         {
             return answer switch

@@ -72,7 +72,7 @@ internal sealed class NodeConnection : IDisposable
             Interlocked.Decrement(ref _underWay);
         }
 
-        return ended with { AnsweredAt = NowUs(_clock) };
+        return ended with { CompletedAt = NowUs(_clock) };
     }
 
     /// <summary>Sends any request, and returns whether it succeeded and the answer's body; null if there is no answer.</summary>

@@ -127,7 +127,7 @@ public sealed class CheckReportTests
         Key = "k",
         Value = value,
         InvokedAt = (second * Second) - 1000,
-        AnsweredAt = second * Second,
+        CompletedAt = second * Second,
         Outcome = OperationOutcome.Ok,
         Changed = true,
     };

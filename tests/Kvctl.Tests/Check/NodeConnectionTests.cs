@@ -75,7 +75,7 @@ public sealed class NodeConnectionTests
         using ScriptedServer server = new(_ => reply);
         using NodeConnection node = new(new CheckNode("n1", server.Endpoint), Stopwatch.StartNew(), TimeSpan.FromSeconds(reply == Reply.Silence ? 1 : 30));
         Operation ended = await node.RunAsync(operation);
-        Assert.True(ended.AnsweredAt >= ended.InvokedAt);
+        Assert.True(ended.CompletedAt >= ended.InvokedAt);
         return ended;
     }
 }

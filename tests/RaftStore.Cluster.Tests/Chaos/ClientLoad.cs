@@ -47,7 +47,7 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
             {
                 long begun = history.Begin();
                 Answer read = await cluster.GetAsync(node, KeyName(key));
-                history.ReadAnswered(KeyName(key), read.Value, read.ModRevision, read.Revision, begun);
+                history.ReadCompleted(KeyName(key), read.Value, read.ModRevision, read.Revision, begun);
             }
         }
 
@@ -111,7 +111,7 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
         Answer answer = await node.Http.GetAsync(key);
         if (answer.Outcome == Outcome.Done)
         {
-            history.ReadAnswered(key, answer.Value, answer.ModRevision, answer.Revision, begun);
+            history.ReadCompleted(key, answer.Value, answer.ModRevision, answer.Revision, begun);
         }
 
         return answer.Outcome;

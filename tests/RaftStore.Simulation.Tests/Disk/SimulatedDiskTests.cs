@@ -66,7 +66,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void CopyOfPlatter_UnsyncedData_IsMissing()
+    public void CopyDurable_UnsyncedData_IsMissing()
     {
         WriteFile("/d/a", 600, sync: true);
         _disk.SyncDirectory("/d");
@@ -77,11 +77,11 @@ public sealed class SimulatedDiskTests
             file.Write(600, [9]);
         }
 
-        SimulatedDisk copy = _disk.CopyOfPlatter();
+        SimulatedDisk copy = _disk.CopyDurable();
         Assert.Equal(["a"], copy.ListFiles("/d"));
-        using IFile platter = copy.Open("/d/a", FileOpenMode.Read);
+        using IFile durable = copy.Open("/d/a", FileOpenMode.Read);
         byte[] content = new byte[1000];
-        Assert.Equal(600, platter.Read(0, content));
+        Assert.Equal(600, durable.Read(0, content));
         Assert.All(content.Take(600), value => Assert.Equal(1, value));
     }
 
@@ -196,7 +196,7 @@ public sealed class SimulatedDiskTests
         _disk.Rename("/d/e", "/d/f/g");
         Assert.Equal(600, ReadFile("/d/f/g/a").Length);
         _disk.SyncDirectory("/d/f");
-        Assert.True(_disk.CopyOfPlatter().FileExists("/d/e/a"));
+        Assert.True(_disk.CopyDurable().FileExists("/d/e/a"));
         _disk.SyncDirectory("/d");
         _disk.PowerCut();
         Assert.Equal(600, ReadFile("/d/f/g/a").Length);

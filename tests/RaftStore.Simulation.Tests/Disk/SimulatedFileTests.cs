@@ -42,7 +42,7 @@ public sealed class SimulatedFileTests
                     Keep(files, random, (file.CopyAsSeen(), new NaiveFile(naive.Seen)));
                     break;
                 case 3:
-                    Keep(files, random, (file.CopyOfPlatter(), new NaiveFile(naive.Platter)));
+                    Keep(files, random, (file.CopyDurable(), new NaiveFile(naive.Durable)));
                     break;
                 case 4 when file.LengthBytes >= Sector:
                     int start = random.Below(file.LengthBytes / Sector) * Sector;
@@ -62,7 +62,7 @@ public sealed class SimulatedFileTests
             foreach ((SimulatedFile one, NaiveFile other) in files)
             {
                 Assert.Equal(other.Seen, Content(one.LengthBytes, one.Read));
-                Assert.Equal(other.Platter, Content(one.PlatterLengthBytes, one.ReadPlatter));
+                Assert.Equal(other.Durable, Content(one.DurableLengthBytes, one.ReadDurable));
             }
         }
 
@@ -80,7 +80,7 @@ public sealed class SimulatedFileTests
         Assert.Equal<byte>([2, 3, 0, 0, 0, 0, 0, 0, 0, 0], target);
         Assert.Equal(0, file.Read(603, target));
         Assert.Equal(0, file.Read(5_000_000_000, target));
-        Assert.Equal(0, file.ReadPlatter(0, target));
+        Assert.Equal(0, file.ReadDurable(0, target));
     }
 
     private delegate int Reader(long offsetBytes, Span<byte> target);
@@ -113,11 +113,11 @@ public sealed class SimulatedFileTests
         {
         }
 
-        public NaiveFile(byte[] content) => (Seen, Platter) = ([.. content], [.. content]);
+        public NaiveFile(byte[] content) => (Seen, Durable) = ([.. content], [.. content]);
 
         public byte[] Seen { get; private set; }
 
-        public byte[] Platter { get; private set; }
+        public byte[] Durable { get; private set; }
 
         public void Write(int offset, byte[] bytes)
         {
@@ -134,10 +134,10 @@ public sealed class SimulatedFileTests
         {
             foreach (int sector in _dirty)
             {
-                ReachPlatter(sector);
+                MakeDurable(sector);
             }
 
-            Platter = [.. Platter, .. new byte[Seen.Length - Platter.Length]];
+            Durable = [.. Durable, .. new byte[Seen.Length - Durable.Length]];
             _dirty.Clear();
         }
 
@@ -148,7 +148,7 @@ public sealed class SimulatedFileTests
                 switch (random.Below(4))
                 {
                     case 0 or 1:
-                        ReachPlatter(sector);
+                        MakeDurable(sector);
                         break;
                     case 2:
                         PlatterSector(sector).CopyTo(Seen, sector * Sector);
@@ -169,7 +169,7 @@ public sealed class SimulatedFileTests
             {
                 if (random.OneIn(2))
                 {
-                    ReachPlatter(sector);
+                    MakeDurable(sector);
                 }
                 else
                 {
@@ -177,7 +177,7 @@ public sealed class SimulatedFileTests
                 }
             }
 
-            Seen = [.. Platter];
+            Seen = [.. Durable];
             _dirty.Clear();
             return lost;
         }
@@ -185,21 +185,21 @@ public sealed class SimulatedFileTests
         public void Damage(int offset, byte[] bytes)
         {
             bytes.CopyTo(Seen, offset);
-            bytes.AsSpan(0, Math.Clamp(Platter.Length - offset, 0, bytes.Length)).CopyTo(Platter.AsSpan(Math.Min(offset, Platter.Length)));
+            bytes.AsSpan(0, Math.Clamp(Durable.Length - offset, 0, bytes.Length)).CopyTo(Durable.AsSpan(Math.Min(offset, Durable.Length)));
         }
 
-        private void ReachPlatter(int sector)
+        private void MakeDurable(int sector)
         {
             int end = Math.Min(Seen.Length, (sector + 1) * Sector);
-            Platter = [.. Platter, .. new byte[Math.Max(0, end - Platter.Length)]];
-            Seen.AsSpan((sector * Sector)..end).CopyTo(Platter.AsSpan(sector * Sector));
+            Durable = [.. Durable, .. new byte[Math.Max(0, end - Durable.Length)]];
+            Seen.AsSpan((sector * Sector)..end).CopyTo(Durable.AsSpan(sector * Sector));
         }
 
         /// <summary>The platter's contents of a sector, as long as programs can see it; zeros after its end.</summary>
         private byte[] PlatterSector(int sector)
         {
             int length = Math.Clamp(Seen.Length - (sector * Sector), 0, Sector);
-            byte[] held = [.. Platter.Skip(sector * Sector).Take(length)];
+            byte[] held = [.. Durable.Skip(sector * Sector).Take(length)];
             return [.. held, .. new byte[length - held.Length]];
         }
     }

@@ -18,10 +18,10 @@ public sealed class SimulatedNetworkTests
         _events, new RandomStream(3, "network"), (from, to, channel, frame) => _arrived.Add((from, to, channel, frame[0], _events.NowUs)));
 
     [Fact]
-    public void Obstacle_Present_BlocksOnlyItsDirections()
+    public void Partition_Present_BlocksOnlyItsDirections()
     {
-        Obstacle obstacle = new([(One, Two)]);
-        _network.Raise(obstacle);
+        Partition partition = new([(One, Two)]);
+        _network.Raise(partition);
         Send(One, Two, 1);
         Send(Two, One, 2);
         Send(One, Three, 3);
@@ -29,7 +29,7 @@ public sealed class SimulatedNetworkTests
         Assert.Equal([2, 3], Marks().Order());
         Assert.Equal(1, _network.Counts.Cut);
 
-        _network.Clear(obstacle);
+        _network.Clear(partition);
         Send(One, Two, 4);
         Run();
         Assert.Contains(4, Marks());
@@ -38,8 +38,8 @@ public sealed class SimulatedNetworkTests
     [Fact]
     public void TwoObstacles_OneCleared_OtherStillBlocks()
     {
-        Obstacle one = Obstacle.Between([One], [Two, Three]);
-        Obstacle other = Obstacle.Between([Two], [One]);
+        Partition one = Partition.Between([One], [Two, Three]);
+        Partition other = Partition.Between([Two], [One]);
         _network.Raise(one);
         _network.Raise(one);
         _network.Raise(other);

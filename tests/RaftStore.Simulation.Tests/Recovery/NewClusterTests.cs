@@ -13,7 +13,7 @@ public sealed class NewClusterTests
 {
     private const string Place = "/restored";
 
-    private static readonly NewCluster Plan = new(new ClusterId(7), "n1", "n1:1", Index: 10, Revision: 11);
+    private static readonly NewCluster Schedule = new(new ClusterId(7), "n1", "n1:1", Index: 10, Revision: 11);
 
     // Regression: the snapshot directory's name was not durable when the identity was, so a power cut could leave a node that founds an empty cluster.
     [Fact]
@@ -37,7 +37,7 @@ public sealed class NewClusterTests
             disk.CutPowerAfter(operation);
             try
             {
-                Plan.Write(disk, Place, new KvStore(), term: 1);
+                Schedule.Write(disk, Place, new KvStore(), term: 1);
                 return false;
             }
             catch (SimulatedPowerCutException)
@@ -55,7 +55,7 @@ public sealed class NewClusterTests
         try
         {
             using DataDirectory directory = DataDirectory.Open(disk, Place);
-            Assert.True(directory.Identity is null || SnapshotStore.OpenReadOnly(disk, directory.SnapshotPath, Plan.Cluster).Latest is not null,
+            Assert.True(directory.Identity is null || SnapshotStore.OpenReadOnly(disk, directory.SnapshotPath, Schedule.Cluster).Latest is not null,
                 $"{when}: an identity, and no state");
         }
         catch (DataDirectoryException)

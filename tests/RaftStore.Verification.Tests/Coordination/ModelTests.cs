@@ -24,7 +24,7 @@ public sealed class ModelTests
     [InlineData(null, "Write 2-3, Read 4-5 Unknown, Read 9000-9001 keys=3")]
     [InlineData(null, "Write 2-3 Unknown, Read 4-5, Read 6-7 keys=3")]
     [InlineData(null, "Write 2-3, Release 4-5 Unknown, Renewal 6-7, Read 8-9, Release 10-11 Gone")]
-    public void Lease_History_IsJudged(string? breach, string history) => Assert.Equal(breach, LeaseModel.Check(Parse("Grant 0-1, " + history))?.Title);
+    public void Lease_History_IsJudged(string? violation, string history) => Assert.Equal(violation, LeaseModel.Check(Parse("Grant 0-1, " + history))?.Title);
 
     [Theory]
     [InlineData("gave two answers", "Write 2-3 n=1 version=1 rev=5, Write 4-5 n=1 version=1 rev=6")]
@@ -37,7 +37,7 @@ public sealed class ModelTests
     [InlineData(null, "Write 2-3 Unknown n=1, Read 4-5 version=0, Read 6-7 version=1, Write 8-9 n=1 version=1 rev=5, Write 10-11 n=1 version=1 rev=5")]
     [InlineData(null, "Write 2-3 n=1 version=1, Write 4-5 n=2 version=2, Write 6-7 Unknown n=3, Write 8-9 Gone n=1")]
     [InlineData(null, "Write 2-900 n=1 version=1, Write 901-1002 Gone n=2")]
-    public void Session_History_IsJudged(string? breach, string history) => Assert.Equal(breach, SessionModel.Check(Parse("Grant 0-1, " + history))?.Title);
+    public void Session_History_IsJudged(string? violation, string history) => Assert.Equal(violation, SessionModel.Check(Parse("Grant 0-1, " + history))?.Title);
 
     [Theory]
     [InlineData("was granted twice", "Grant 0-1 rev=5", "Grant 2000-2001 rev=5")]
@@ -53,17 +53,17 @@ public sealed class ModelTests
     [InlineData(null, "Grant 0-1 rev=5, Write 2-3000 rev=6", "Grant 2-1000 rev=7, Write 1001-1002 rev=8 oldToken=5 oldRev=6")]
     [InlineData(null, "Grant 0-1 rev=5, Release 2-9 Unknown, Write 10-11 Gone", "Grant 0-3 rev=7")]
     [InlineData(null, "Grant 1-5000 rev=5, Write 5001-5002 Gone", "Grant 0-1001 rev=7")]
-    public void Lock_History_IsJudged(string? breach, params string[] holds) =>
-        Assert.Equal(breach, LockModel.Check(holds.Select(Parse)).SingleOrDefault()?.Title);
+    public void Lock_History_IsJudged(string? violation, params string[] holds) =>
+        Assert.Equal(violation, LockModel.Check(holds.Select(Parse)).SingleOrDefault()?.Title);
 
-    private static Tenure Parse(string history) => new(1_000_000, [.. history.Split(", ").Select(request => ExchangeOf(request.Split(' ', '-', '=')))]);
+    private static Lifetime Parse(string history) => new(1_000_000, [.. history.Split(", ").Select(request => ExchangeOf(request.Split(' ', '-', '=')))]);
 
     private static Exchange ExchangeOf(string[] words)
     {
         int At(int index) => int.Parse(words[index], CultureInfo.InvariantCulture);
         int Named(string name) => words.Contains(name) ? At(Array.IndexOf(words, name) + 1) : 0;
         ExchangeOutcome outcome = Enum.TryParse(words.ElementAtOrDefault(3), out ExchangeOutcome told) ? told : ExchangeOutcome.Done;
-        return new Exchange(Enum.Parse<ExchangeKind>(words[0]), outcome, "n1", SentUs: At(1) * 1000, AnsweredUs: At(2) * 1000)
+        return new Exchange(Enum.Parse<ExchangeKind>(words[0]), outcome, "n1", SentUs: At(1) * 1000, CompletedUs: At(2) * 1000)
         {
             Keys = Named("keys"),
             Sequence = Named("n"),

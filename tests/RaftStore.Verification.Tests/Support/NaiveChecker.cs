@@ -35,7 +35,7 @@ internal sealed class NaiveChecker
         {
             if (!_placed[i] && _operations[i].Outcome == OperationOutcome.Ok)
             {
-                firstEnd = Math.Min(firstEnd, _operations[i].AnsweredAt);
+                firstEnd = Math.Min(firstEnd, _operations[i].CompletedAt);
             }
         }
 

@@ -64,17 +64,17 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
         Operation request = DrawRequest(client);
         // Nobody checks whether an unknown range deletion affects all of its keys at once, so none is generated.
         bool isUnknown = request.IsWrite && !request.IsRange && random.Next(1000) < load.UnknownShare;
-        Operation? answer = null;
+        Operation? response = null;
         int toEffect = random.Next(load.MaxLatency / 2);
         int toAnswer = toEffect + 1 + random.Next(load.MaxLatency / 2);
         if (!isUnknown || random.Next(2) == 0)
         {
-            At(isUnknown ? random.Next(load.MaxLatency * 5) : toEffect, () => answer = Apply(request));
+            At(isUnknown ? random.Next(load.MaxLatency * 5) : toEffect, () => response = Apply(request));
         }
 
         At(toAnswer, () =>
         {
-            _history.Add(isUnknown ? request with { Outcome = OperationOutcome.Unknown } : answer! with { AnsweredAt = _now });
+            _history.Add(isUnknown ? request with { Outcome = OperationOutcome.Unknown } : response! with { CompletedAt = _now });
             At(1 + random.Next(3), () => Send(client));
         });
     }

@@ -1,0 +1,133 @@
+using RaftStore.Node.Bootstrap;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+
+namespace RaftStore.Simulation.Bootstrap;
+
+/// <summary>Rules for machines that found a cluster and know only a DNS name and the number of founders, one sentence each.</summary>
+internal sealed class BootstrapInvariants(World world)
+{
+    /// <summary>A node may forget machines that it has not heard of for this long, in microseconds; clocks run fast.</summary>
+    private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
+
+    private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<ulong, Bootstrapped> _formed = [];
+    private readonly SortedDictionary<string, Moment> _firm = new(StringComparer.Ordinal);
+    private readonly List<(string Caller, int CallerIncarnation, string Asked, int CalleeIncarnation, long AtUs)> _asks = [];
+
+    /// <summary>Called when a machine has settled on a list.</summary>
+    public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Moment(node.Incarnation, world.Events.NowUs);
+
+    /// <summary>Called when another machine asked a searching machine, which then knows the other one.</summary>
+    public void Asked(string caller, int callerIncarnation, BootstrappingNode asked) => _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
+
+    /// <summary>Called when the disk of a machine is empty again.</summary>
+    public void Wiped(BootstrappingNode node) => _durable.Remove(node.Name);
+
+    /// <summary>There are two clusters, so people wipe all disks of one at the same time.</summary>
+    public void GivenUp(ClusterId cluster) => _formed.Remove(cluster.Value);
+
+    /// <summary>A machine that joins has never founded.</summary>
+    public void Joins(BootstrappingNode node)
+        => Require.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is founding a cluster");
+
+    /// <summary>Called when a disk durably holds that identity.</summary>
+    public void Found(BootstrappingNode node, NodeIdentity? identity)
+    {
+        NodeIdentity? before = _durable.GetValueOrDefault(node.Name);
+        if (identity is null)
+        {
+            Require.That(before is null, $"the disk of {node.Name} was durably {before}, but is empty now");
+            return;
+        }
+
+        CheckList(node, identity);
+        Require.That(
+            before is null || InitialCluster.AreEqual(before.InitialMembers, identity.InitialMembers),
+            $"{node.Name} was durably founding {Describe(before?.InitialMembers)}, but gives that up for {Describe(identity.InitialMembers)}");
+        Require.That(
+            before is not { State: BootstrapPhase.Formed } || (identity.State == BootstrapPhase.Formed && identity.Cluster == before.Cluster),
+            $"{node.Name} was formed in cluster {before?.Cluster}, but is now {identity.State} in {identity.Cluster}");
+        _durable[node.Name] = identity;
+        if (identity.State == BootstrapPhase.Formed)
+        {
+            NoteBootstrapped(node.Name, identity);
+        }
+    }
+
+    /// <summary>Whether a cluster was ever formed on the disks of a majority of its founders.</summary>
+    public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out Bootstrapped? founded) && founded.HasMajority;
+
+    private void CheckList(BootstrappingNode node, NodeIdentity identity)
+    {
+        Configuration list = identity.InitialMembers;
+        int expected = world.Profile.Machines;
+        Require.That(list.Voters.Length == expected && list.Members.Length == expected,
+            $"{node.Name} founds a cluster of {Describe(list)}, but {expected} were expected");
+        Require.That(
+            list.Voters.Select(member => member.Id).Distinct().Count() == expected
+                && list.Voters.Select(member => member.PeerAddress).Distinct().Count() == expected,
+            $"two founders of {Describe(list)} share an id or an address");
+        Require.That(
+            list.FindByName(node.Name) is { } self && self.Id == identity.Node && self.PeerAddress == node.Machine.Address && identity.Name == node.Name,
+            $"the disk of {node.Name} says name {identity.Name} and id {identity.Node}, which do not match {Describe(list)}");
+    }
+
+    private void NoteBootstrapped(string name, NodeIdentity identity)
+    {
+        if (!_formed.TryGetValue(identity.Cluster.Value, out Bootstrapped? founded))
+        {
+            _formed.Add(identity.Cluster.Value, founded = new Bootstrapped(identity.Cluster, identity.InitialMembers));
+        }
+
+        Require.That(InitialCluster.AreEqual(founded.List, identity.InitialMembers),
+            $"cluster {identity.Cluster} has the founders {Describe(founded.List)}, but {name} has {Describe(identity.InitialMembers)}");
+        founded.Formed.Add(name);
+        if (founded.HasMajority)
+        {
+            foreach (Bootstrapped other in _formed.Values.Where(other => other != founded && other.HasMajority))
+            {
+                CheckApart(founded, other);
+            }
+        }
+    }
+
+    // Two clusters may be founded only if none of the machines could know of another's list.
+    private void CheckApart(Bootstrapped one, Bootstrapped other)
+    {
+        Require.That(
+            !one.List.Voters.Any(member => other.List.FindByName(member.Name) is not null),
+            $"two clusters are founded: {one.Cluster} by {Describe(one.List)}, and {other.Cluster} by {Describe(other.List)}");
+        CheckNeverAsked(one, other);
+        CheckNeverAsked(other, one);
+        world.Coverage.Hit("two clusters founded by machines that never met");
+    }
+
+    private void CheckNeverAsked(Bootstrapped one, Bootstrapped other)
+    {
+        foreach ((string caller, int callerIncarnation, string asked, int calleeIncarnation, long atUs) in _asks)
+        {
+            bool isBetween = one.List.FindByName(caller) is not null && other.List.FindByName(asked) is not null;
+            bool knew = isBetween && _firm.TryGetValue(caller, out Moment mine) && _firm.TryGetValue(asked, out Moment theirs)
+                && mine.Incarnation == callerIncarnation && theirs.Incarnation == calleeIncarnation && atUs < mine.AtUs && mine.AtUs - atUs < RememberedUs;
+            Require.That(!knew,
+                $"two clusters are founded, {one.Cluster} by {Describe(one.List)} and {other.Cluster} by {Describe(other.List)}, although {caller} had "
+                + $"asked {asked} before it was firm");
+        }
+    }
+
+    private static string Describe(Configuration? list) => list is null
+        ? "nobody" : string.Join(',', list.Voters.Select(member => $"{member.Id}={member.Name}"));
+
+    private readonly record struct Moment(int Incarnation, long AtUs);
+
+    private sealed record Bootstrapped(ClusterId Cluster, Configuration List)
+    {
+        public SortedSet<string> Formed { get; } = new(StringComparer.Ordinal);
+
+        public bool HasMajority => Formed.Count > List.Voters.Length / 2;
+    }
+}

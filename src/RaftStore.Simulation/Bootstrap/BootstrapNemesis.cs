@@ -1,0 +1,145 @@
+using RaftStore.Raft;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Storage;
+
+namespace RaftStore.Simulation.Bootstrap;
+
+/// <summary>Crashes machines that have no cluster yet, wipes their disks, and cuts the links between them, until the founding is healed.</summary>
+internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
+{
+    private const long MaxCutUs = 4_000_000;
+
+    /// <summary>The approximate duration of a founding step, in microseconds.</summary>
+    private const long MaxSoonUs = 30_000;
+
+    /// <summary>The approximate number of disk operations of one machine's founding; power cuts are drawn from this range.</summary>
+    private const int MaxOperations = 30;
+
+    /// <summary>With at least this many founders, one of them may be lost together with its confirmation: the rest is a majority.</summary>
+    private const int MinMembersToLoseOne = 3;
+
+    private readonly RandomStream _random = new(world.Seed, "nemesis of the founding");
+    private bool _hasLostOne;
+
+    public void Start()
+    {
+        Every(faults.CutEveryMs, () => Cut(Any()));
+        Every(faults.CrashEveryMs, Crash);
+        Every(faults.WipeEveryMs, () => Wipe(Any()));
+    }
+
+    /// <summary>Called when a machine has advanced in its founding. Faults can now hit states that last only a moment.</summary>
+    public void Aim(BootstrappingNode node)
+    {
+        if (bootstrap.IsHealed)
+        {
+            return;
+        }
+
+        if (faults.CrashEveryMs > 0 && _random.OneIn(3))
+        {
+            node.Machine.Disk.CutPowerAfter(_random.Between(1, MaxOperations));
+        }
+
+        if (faults.WipeEveryMs > 0 && _random.OneIn(3))
+        {
+            BootstrappingNode victim = Any();
+            world.Events.After(_random.Between(1, MaxSoonUs), () => Wipe(victim));
+        }
+
+        if (faults.CutEveryMs > 0 && _random.OneIn(3))
+        {
+            Cut(node);
+        }
+    }
+
+    private void Every(int meanMs, Action strike)
+    {
+        if (meanMs == 0)
+        {
+            return;
+        }
+
+        world.Events.After(_random.Between(1, 2000L * meanMs), () =>
+        {
+            if (!bootstrap.IsHealed && !bootstrap.IsFinished)
+            {
+                strike();
+                Every(meanMs, strike);
+            }
+        });
+    }
+
+    private void Cut(BootstrappingNode victim)
+    {
+        NodeId one = IdOf(victim);
+        NodeId other = IdOf(Any());
+        if (one == other)
+        {
+            return;
+        }
+
+        bool isOneWay = _random.OneIn(2);
+        Partition partition = isOneWay ? new Partition([(one, other)]) : Partition.Between([one], [other]);
+        network.Raise(partition);
+        world.Coverage.Hit("founders cut off from each other");
+        world.Trace.Print($"no message from machine {one} reaches machine {other}{(isOneWay ? "" : ", nor the other way")}");
+        world.Events.After(_random.Between(10_000, MaxCutUs), () => network.Clear(partition));
+    }
+
+    private void Crash()
+    {
+        BootstrappingNode victim = Any();
+        if (!victim.IsUp || victim.Joins)
+        {
+            return;
+        }
+
+        switch (_random.Below(4))
+        {
+            case 0:
+                victim.Kill("killed");
+                bootstrap.RestartLater(victim);
+                break;
+            case 1:
+                victim.PowerCut();
+                bootstrap.RestartLater(victim);
+                break;
+            default:
+                // In the middle of its next write.
+                victim.Machine.Disk.CutPowerAfter(_random.Between(1, MaxOperations));
+                break;
+        }
+    }
+
+    private void Wipe(BootstrappingNode victim)
+    {
+        if (bootstrap.IsHealed || victim.IsOver || victim.Joins || (bootstrap.IsBootstrapped && world.InitialMembers.IsVoter(IdIn(victim))))
+        {
+            return;
+        }
+
+        if (victim.OnDisk is { } identity)
+        {
+            if (_hasLostOne || world.Profile.Machines < MinMembersToLoseOne)
+            {
+                return;
+            }
+
+            _hasLostOne = true;
+            world.Coverage.Hit(identity.State == BootstrapPhase.Formed
+                ? "founder's disk lost while it alone was formed" : "founder's disk lost while founding");
+        }
+
+        victim.Wipe("its disk is lost");
+        bootstrap.RestartLater(victim);
+    }
+
+    private BootstrappingNode Any() => bootstrap.Nodes[_random.Below(bootstrap.Nodes.Count)];
+
+    private static NodeId IdOf(BootstrappingNode node) => new((uint)node.Machine.Number);
+
+    private NodeId IdIn(BootstrappingNode node) => world.InitialMembers.Voters.FirstOrDefault(member => member.Name == node.Name)?.Id ?? NodeId.None;
+}

@@ -1,0 +1,104 @@
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Bootstrap;
+
+/// <summary>Answers non-members on a machine's peer port, with the product's own handshakes, sightings and formation messages. A question or an answer
+/// consists of a length, the handshake message, and the rest.</summary>
+/// <param name="self">The machine's identity.</param>
+/// <param name="course">The machine's founding course.</param>
+internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState course)
+{
+    /// <summary>Answers other founders; null while there is nothing to found.</summary>
+    public BootstrapProtocol? Formation { get; set; }
+
+    /// <summary>Builds the question "who is there?".</summary>
+    public byte[] Inquiry() => Pack(HandshakeRules.CreateProbe(self), []);
+
+    /// <summary>Builds this founder's status report for another founder.</summary>
+    public byte[] StatusFor(string founder) => Pack(HandshakeRules.CreateBootstrapRequest(self, founder), BootstrapCodec.Encode(Formation!.StatusFor(founder)));
+
+    /// <summary>Reads the identity of the node at an address from its answer to an inquiry.</summary>
+    public static ProbeResult ReadPeerInfo(string address, byte[]? response)
+    {
+        if (response is null)
+        {
+            return new ProbeResult(address, null, "no answer in time");
+        }
+
+        try
+        {
+            return new ProbeResult(address, ProbeResponse.Parse(Welcome(response, out _)), "");
+        }
+        catch (HandshakeException exception)
+        {
+            return new ProbeResult(address, null, exception.Message);
+        }
+    }
+
+    /// <summary>True for the question "who is there?".</summary>
+    public static bool IsProbe(byte[] request) => ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out _)) is { Channel: HandshakeChannel.Probe };
+
+    /// <summary>Builds a founder's answer; null if it refuses.</summary>
+    public BootstrapStatus? ReadStatus(string founder, byte[] response)
+    {
+        try
+        {
+            HandshakeRules.CheckResponse(Welcome(response, out byte[] rest), HandshakeRules.CreateBootstrapRequest(self, founder));
+            return BootstrapCodec.DecodeFrom(founder, rest);
+        }
+        catch (HandshakeException exception)
+        {
+            Formation?.RecordError(founder, exception.Message);
+            return null;
+        }
+    }
+
+    /// <summary>Builds the answer to a question.</summary>
+    /// <param name="request">The question.</param>
+    /// <param name="member">The member that the machine is; null if none yet.</param>
+    /// <param name="members">The members that it then knows.</param>
+    /// <param name="nowMs">The machine's monotonic time.</param>
+    /// <param name="take">Receives a founder's message; returns false if that ended the process.</param>
+    public byte[]? Answer(byte[] request, PeerIdentity? member, Configuration? members, long nowMs, Func<BootstrapStatus, bool> take)
+    {
+        HandshakeRequest hello = ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out byte[] rest))
+            ?? throw new SimulationFailureException($"{self.Name} received a hello that it cannot read");
+        HandshakeResponse welcome = HandshakeRules.Respond(hello, member ?? self, members, canBootstrap: Formation is not null);
+        bool isProbe = hello.Channel == HandshakeChannel.Probe;
+        if (isProbe && welcome.Refusal == HandshakeRefusal.None)
+        {
+            welcome = ProbeResponse.Create(course.RespondToProbe(hello.SenderName, hello.PeerAddress, nowMs), welcome.Version);
+        }
+
+        if (isProbe || welcome.Refusal != HandshakeRefusal.None)
+        {
+            return Pack(welcome, []);
+        }
+
+        BootstrapStatus status = BootstrapCodec.DecodeFrom(hello.SenderName, rest);
+        return take(status) && Formation is { } formation ? Pack(welcome, BootstrapCodec.Encode(formation.ResponseTo(status))) : null;
+    }
+
+    private static HandshakeResponse Welcome(byte[] response, out byte[] rest)
+        => ProtobufMessages.TryParse<HandshakeResponse>(Unpack(response, out rest)) ?? throw new HandshakeException("something else answers there, not a node");
+
+    private static byte[] Pack<T>(T handshake, byte[] rest)
+        where T : class
+    {
+        byte[] head = ProtobufMessages.Encode(handshake);
+        return [(byte)head.Length, (byte)(head.Length >> 8), .. head, .. rest];
+    }
+
+    private static byte[] Unpack(byte[] packed, out byte[] rest)
+    {
+        int length = packed[0] | (packed[1] << 8);
+        int end = Math.Min(packed.Length, 2 + length);
+        rest = packed[end..];
+        return packed[2..end];
+    }
+}

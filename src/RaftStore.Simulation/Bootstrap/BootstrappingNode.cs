@@ -1,0 +1,396 @@
+using System.Collections.Immutable;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Simulation.Bootstrap;
+
+/// <summary>A machine that starts with an empty disk and knows only a DNS name and the number of founders, until it belongs to a cluster. It runs the
+/// product's own search, founding course and formation, as a server does.</summary>
+internal sealed class BootstrappingNode
+{
+    /// <summary>The time between two search rounds, in microseconds.</summary>
+    private const long MinPauseUs = 500_000;
+    private const long MaxPauseUs = 1_000_000;
+
+    /// <summary>How long one node may take to answer, in microseconds.</summary>
+    private const long ResponseTimeoutUs = 2_000_000;
+
+    /// <summary>The time between two exchanges with a founder, without a change and after one, in microseconds.</summary>
+    private const long ExchangeUs = 250_000;
+    private const long MaxChangedUs = 5_000;
+
+    private readonly World _world;
+    private readonly SimulatedBootstrap _bootstrap;
+    private readonly RandomStream _random;
+    private DataDirectory? _directory;
+    private PeerDiscovery? _search;
+    private BootstrapState? _course;
+    private BootstrapResponder? _responder;
+    private ImmutableArray<string> _clients = [];
+    private string _detail = "";
+    private bool _isChangeScheduled;
+
+    public BootstrappingNode(SimulatedBootstrap bootstrap, World world, SimulatedMachine machine)
+    {
+        _bootstrap = bootstrap;
+        _world = world;
+        Machine = machine;
+        _random = new RandomStream(world.Seed, $"seeker {machine.Number}");
+    }
+
+    public SimulatedMachine Machine { get; private set; }
+
+    public string Name => Machine.Name;
+
+    /// <summary>Counts the process's lives.</summary>
+    public int Incarnation { get; private set; }
+
+    /// <summary>True while its process runs and belongs to no cluster.</summary>
+    public bool IsUp { get; private set; }
+
+    /// <summary>True while it asks a cluster to let it join.</summary>
+    public bool Joins { get; private set; }
+
+    /// <summary>True once it belongs to the cluster.</summary>
+    public bool IsOver => !Machine.Id.IsNone;
+
+    /// <summary>True while it is founding a cluster, durably or not.</summary>
+    public bool IsBootstrapping => IsUp && _responder is { Formation: not null };
+
+    /// <summary>True while it is searching and no list is on its disk. While this is true, it remembers every machine that asks it.</summary>
+    public bool IsSearching => IsUp && !Joins && OnDisk is null;
+
+    /// <summary>Its progress, in a few words.</summary>
+    public string Detail => IsOver ? "member" : IsUp ? _detail : "down";
+
+    /// <summary>The identity on its disk.</summary>
+    public NodeIdentity? OnDisk
+    {
+        get
+        {
+            if (_directory is not null)
+            {
+                return _directory.Identity;
+            }
+
+            using DataDirectory directory = DataDirectory.Open(Machine.Disk.CopyAsSeen(), SimulatedMachine.DataPath);
+            return directory.Identity;
+        }
+    }
+
+    /// <summary>Starts the process, unless it is running or no longer needed.</summary>
+    public void Start()
+    {
+        if (!IsUp && !IsOver && !Joins)
+        {
+            Incarnation++;
+            IsUp = true;
+            Guard(Boot);
+        }
+    }
+
+    /// <summary>Cuts the power.</summary>
+    public void PowerCut()
+    {
+        _world.Coverage.Hit("founder lost power while founding", IsBootstrapping ? 1 : 0);
+        End();
+        Machine.Disk.PowerCut();
+        _world.Trace.Print($"{Name} loses power");
+    }
+
+    /// <summary>Ends the process.</summary>
+    public void Kill(string why)
+    {
+        End();
+        Machine.Disk.ProcessKilled();
+        _world.Trace.Print($"{Name} stops: {why}");
+    }
+
+    /// <summary>The disk is lost, or an operator wipes it.</summary>
+    public void Wipe(string why)
+    {
+        End();
+        Machine.Disk.Wipe();
+        _bootstrap.Rules.Wiped(this);
+        _world.Trace.Print($"{Name} has an empty disk: {why}");
+    }
+
+    /// <summary>Another machine with an empty disk takes over its name and address. This machine's disk is lost, and so is its member.</summary>
+    public void Replace(SimulatedMachine machine)
+    {
+        Wipe("it was lost while the others founded a cluster");
+        Machine = machine;
+    }
+
+    /// <summary>It has the cluster's identity, and runs as a member from now on.</summary>
+    public void Admit(NodeIdentity identity)
+    {
+        End();
+        Machine.Disk.CutPowerAfter(-1);
+        _world.AddInitialMember(Machine, identity);
+    }
+
+    /// <summary>Answers a question to this machine.</summary>
+    public byte[]? Answer(byte[] request)
+    {
+        if (!IsUp || _responder is not { } responder)
+        {
+            return null;
+        }
+
+        byte[]? response = null;
+        Guard(() => response = responder.Answer(request, member: null, members: null, Machine.NowMs, Take));
+        return response;
+    }
+
+    private void Boot()
+    {
+        _directory = DataDirectory.Open(Machine.Disk, SimulatedMachine.DataPath);
+        NodeIdentity? identity = _directory.Identity;
+        _bootstrap.Rules.Found(this, identity);
+        string url = SimulatedBootstrap.ClientAddressOf(Machine);
+        ulong incarnation = _random.NextBits();
+        _search = new PeerDiscovery(Name, Machine.Address, incarnation, _world.Profile.Machines);
+        PeerInfo self = new() { Name = Name, Stage = NodeStage.Unknown, Incarnation = incarnation, PeerAddress = Machine.Address, ClientAddress = url };
+        _course = new BootstrapState(self, _search, identity, given: null);
+        _responder = new BootstrapResponder(new PeerIdentity(ClusterId.None, NodeId.None, Name, url, Machine.Address), _course);
+        _world.Trace.Print(
+            $"{Name} starts, and has {(identity is null ? "an empty disk" : $"on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}")}");
+        if (_course.InitialMembers is not null)
+        {
+            _world.Coverage.Hit("founder resumed its founding", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
+            Form();
+        }
+
+        if (IsUp && identity is not { State: BootstrapPhase.Formed })
+        {
+            In(_random.Between(1, MinPauseUs), BeginRound);
+        }
+    }
+
+    private void End()
+    {
+        Incarnation++;
+        IsUp = Joins = _isChangeScheduled = false;
+        _directory?.Dispose();
+        _directory = null;
+        _responder = null;
+        _detail = "";
+    }
+
+    // An action of a process may end it.
+    private void Guard(Action act)
+    {
+        try
+        {
+            act();
+        }
+        catch (SimulatedPowerCutException)
+        {
+            PowerCut();
+            _bootstrap.RestartLater(this);
+        }
+        catch (DataDirectoryException exception)
+        {
+            throw new SimulationFailureException($"{Name} finds its data damaged, although nothing damaged it: {exception.Message}", exception);
+        }
+    }
+
+    /// <summary>Schedules an action for later in this life of the process.</summary>
+    private void In(long delayUs, Action happen)
+    {
+        int incarnation = Incarnation;
+        _world.Events.After(delayUs, () => Now(incarnation, happen));
+    }
+
+    private void Now(int incarnation, Action happen)
+    {
+        if (incarnation == Incarnation && !IsOver)
+        {
+            Guard(happen);
+        }
+    }
+
+    private void BeginRound()
+    {
+        int incarnation = Incarnation;
+        _bootstrap.Names.Ask(this, (shown, trouble) => Now(incarnation, () => AskAll(shown, trouble)));
+    }
+
+    private void AskAll(string[] shown, string trouble)
+    {
+        int incarnation = Incarnation;
+        ImmutableArray<string> addresses = _search!.AddressesToProbe(shown);
+        ProbeResult[] responses = new ProbeResult[addresses.Length];
+        int open = addresses.Length;
+        if (open == 0)
+        {
+            Conclude(responses, shown, trouble);
+            return;
+        }
+
+        for (int i = 0; i < addresses.Length; i++)
+        {
+            int place = i;
+            _bootstrap.Ask(this, addresses[place], _responder!.Inquiry(), ResponseTimeoutUs, response => Now(incarnation, () =>
+            {
+                responses[place] = BootstrapResponder.ReadPeerInfo(addresses[place], response);
+                if (--open == 0)
+                {
+                    Conclude(responses, shown, trouble);
+                }
+            }));
+        }
+    }
+
+    private void Conclude(ProbeResult[] responses, string[] shown, string trouble)
+    {
+        DiscoveryStep step = _search!.CompleteRound(responses, shown, trouble, Machine.NowMs);
+        if (step.Detail != _detail)
+        {
+            _detail = step.Detail;
+            _world.Trace.Print($"{Name}: {step.Detail}");
+        }
+
+        _clients = step.Action == DiscoveryAction.Join ? step.Clients : _clients;
+        In(_random.Between(MinPauseUs, MaxPauseUs), BeginRound);
+        switch (_course!.Handle(step))
+        {
+            case BootstrapTransition.Start:
+                _bootstrap.OnMembersChosen(this);
+                Form();
+                break;
+            case BootstrapTransition.Abort:
+                _responder!.Formation = null;
+                _course.BootstrapAborted();
+                _world.Coverage.Hit("founding abandoned before it was done");
+                break;
+            case BootstrapTransition.Join:
+                Join();
+                break;
+            default:
+                break;
+        }
+    }
+
+    private void Join()
+    {
+        _bootstrap.Rules.Joins(this);
+        _course!.Joining(_directory!.GetOrCreateInstance(_random.NextBits));
+        _directory.Dispose();
+        _directory = null;
+        Machine.Disk.CutPowerAfter(-1);
+        Joins = true;
+        _bootstrap.Membership.Join(Machine, promotesItself: true, NodeId.None, DrawMember);
+    }
+
+    // A node that the search knows, and that now answers clients.
+    private SimulatedMachine? DrawMember(RandomStream random)
+    {
+        SimulatedMachine[] up = [.. _world.Machines.Where(machine => machine.IsUp && _clients.Contains(SimulatedBootstrap.ClientAddressOf(machine)))];
+        return up.Length == 0 ? null : up[random.Below(up.Length)];
+    }
+
+    private void Form()
+    {
+        BootstrapProtocol formation = new(Name, _course!.InitialMembers!, _directory!.Identity, _random.NextBits);
+        _responder!.Formation = formation;
+        Drive();
+        foreach (Member other in formation.Others)
+        {
+            ExchangeOnWith(other, formation);
+        }
+    }
+
+    private void ExchangeOnWith(Member other, BootstrapProtocol formation)
+    {
+        if (_responder is { } responder && ReferenceEquals(responder.Formation, formation) && _directory!.Identity is not { State: BootstrapPhase.Formed })
+        {
+            Exchange(other, responder);
+            In(ExchangeUs, () => ExchangeOnWith(other, formation));
+        }
+    }
+
+    private void Exchange(Member other, BootstrapResponder responder)
+    {
+        int incarnation = Incarnation;
+        _bootstrap.Ask(this, other.PeerAddress, responder.StatusFor(other.Name), ResponseTimeoutUs, response => Now(incarnation, () =>
+        {
+            if (response is not null && responder.ReadStatus(other.Name, response) is { } status)
+            {
+                Take(status);
+            }
+        }));
+    }
+
+    // True if the process keeps running.
+    private bool Take(BootstrapStatus status)
+    {
+        int incarnation = Incarnation;
+        if (_responder is { Formation: { } formation } && formation.Receive(status, Machine.NowMs))
+        {
+            Drive();
+            ScheduleChange();
+        }
+
+        return incarnation == Incarnation;
+    }
+
+    private void ScheduleChange()
+    {
+        if (_isChangeScheduled || !IsUp)
+        {
+            return;
+        }
+
+        _isChangeScheduled = true;
+        In(_random.Between(1, MaxChangedUs), () =>
+        {
+            _isChangeScheduled = false;
+            if (_responder is { Formation: { } formation } responder)
+            {
+                foreach (Member other in formation.Others)
+                {
+                    Exchange(other, responder);
+                }
+            }
+        });
+    }
+
+    private void Drive()
+    {
+        BootstrapStep step = _responder!.Formation!.Advance(Write);
+        switch (step.Action)
+        {
+            case BootstrapAction.Formed:
+                _bootstrap.Formed(this, step.Identity!);
+                break;
+            case BootstrapAction.Stop:
+                Kill($"exit code 3: {step.Reason}");
+                _bootstrap.Refused(this);
+                break;
+            default:
+                break;
+        }
+    }
+
+    private void Write(NodeIdentity identity)
+    {
+        _directory!.WriteIdentity(identity);
+        _course!.IdentityWritten(identity);
+        _world.Trace.Print(
+            $"{Name} has on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}: "
+            + $"{string.Join(", ", identity.InitialMembers.Voters.Select(member => $"{member.Id}={member.Name}"))}");
+        _bootstrap.Written(this, identity);
+        ScheduleChange();
+    }
+}

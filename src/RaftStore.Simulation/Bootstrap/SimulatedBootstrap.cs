@@ -1,0 +1,299 @@
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+
+namespace RaftStore.Simulation.Bootstrap;
+
+/// <summary>Forms a run's cluster by discovery: machines with empty disks find each other through a name, some of them found a cluster, and the others join.
+/// The rest of the run begins once a majority of the founders is formed; the remaining machines continue in parallel.</summary>
+internal sealed class SimulatedBootstrap
+{
+    /// <summary>How long it may take to form a cluster, in microseconds, once every machine runs, every frame arrives and every DNS answer is right.
+    /// A few rounds of a second each are enough. The rest is for the case that two lists are on disks but neither can be founded any more, so that people
+    /// must give them up.</summary>
+    private const long MaxHealedUs = 45_000_000;
+
+    /// <summary>How often people look after stuck machines, and how long they wait before the first time, in microseconds.</summary>
+    private const long LookUs = 5_000_000;
+    private const long StuckUs = 20_000_000;
+
+    private const long MinRestartUs = 50_000;
+    private const long MaxRestartUs = 3_000_000;
+
+    private readonly World _world;
+    private readonly RandomStream _random;
+    private readonly DiscoveryFaults _faults;
+    private readonly SimulatedRpc _calls;
+    private readonly BootstrapNemesis _nemesis;
+    private readonly List<BootstrappingNode> _nodes = [];
+    private readonly Dictionary<int, (int Incarnation, BootstrapResponder Responder)> _responders = [];
+    private long _healedUs;
+
+    public SimulatedBootstrap(World world, MembershipWorkload membership, DiscoveryFaults faults)
+    {
+        _world = world;
+        Membership = membership;
+        _faults = faults;
+        _random = new RandomStream(world.Seed, "founding");
+        _calls = new SimulatedRpc(world, Answer);
+        Names = new SimulatedDns(world, this, faults);
+        Rules = new BootstrapInvariants(world);
+        _nemesis = new BootstrapNemesis(world, this, faults, _calls.Network);
+        for (int i = 0; i < world.Profile.Machines + faults.Spares; i++)
+        {
+            _nodes.Add(new BootstrappingNode(this, world, world.AddMachine()));
+        }
+    }
+
+    public SimulatedDns Names { get; }
+
+    public BootstrapInvariants Rules { get; }
+
+    public IReadOnlyList<BootstrappingNode> Nodes => _nodes;
+
+    /// <summary>Every machine that answers now or will soon. DNS should list these.</summary>
+    public IEnumerable<SimulatedMachine> Present
+        => _world.Machines.Where(machine => machine.MayRun || _nodes.Exists(node => node.Machine == machine && !node.IsOver));
+
+    public MembershipWorkload Membership { get; }
+
+    /// <summary>True once there is a cluster.</summary>
+    public bool IsBootstrapped { get; private set; }
+
+    /// <summary>True once nothing hinders the founding any more.</summary>
+    public bool IsHealed { get; private set; }
+
+    /// <summary>True once every machine is, or was, a member of the cluster.</summary>
+    public bool IsFinished => _nodes.TrueForAll(node => node.IsOver);
+
+    /// <summary>The URL where clients reach a machine.</summary>
+    public static string ClientAddressOf(SimulatedMachine machine) => $"http://{machine.Address}";
+
+    /// <summary>Runs until a cluster has formed.</summary>
+    /// <param name="runUntil">Runs the world until a condition is true.</param>
+    public void Run(Action<Func<bool>> runUntil)
+    {
+        foreach (BootstrappingNode node in _nodes)
+        {
+            _world.Events.After(_random.Between(0, 1 + (1000L * _faults.MaxStartLateMs)), node.Start);
+        }
+
+        _nemesis.Start();
+        _world.Events.After(LookUs, Look);
+        long healUs = 1000L * _faults.FaultyMs;
+        runUntil(() => IsBootstrapped || _world.Events.NowUs >= healUs);
+        if (!IsBootstrapped)
+        {
+            _world.Trace.Print("nothing hinders the founding any more");
+            Heal();
+            runUntil(() => IsBootstrapped || _world.Events.NowUs >= _healedUs + MaxHealedUs);
+        }
+
+        Require.That(IsBootstrapped,
+            $"no cluster has formed {MaxHealedUs / 1_000_000} seconds after everything was healed: {string.Join("; ", _nodes.Select(Describe))}");
+        _world.Coverage.Hit("cluster founded by discovery");
+        _world.Coverage.Hit("spare machine left out of the founding", _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null));
+    }
+
+    /// <summary>Removes all obstacles: every machine runs, and the name shows them all.</summary>
+    public void Heal()
+    {
+        IsHealed = Names.IsRight = true;
+        _healedUs = _world.Events.NowUs;
+        _calls.Network.Heal();
+        _calls.Network.Faults = NetworkFaults.None;
+        foreach (BootstrappingNode node in _nodes)
+        {
+            if (!node.IsOver)
+            {
+                node.Machine.Disk.CutPowerAfter(-1);
+            }
+
+            node.Start();
+        }
+    }
+
+    /// <summary>Sends a question to the machine at an address.</summary>
+    public void Ask(BootstrappingNode caller, string address, byte[] request, long timeoutUs, Action<byte[]?> onResponse)
+    {
+        if (SimulatedDns.IsForeign(address))
+        {
+            _world.Events.After(_random.Between(1, timeoutUs), () => onResponse([5, 0, 1, 2, 3, 4, 5]));
+            return;
+        }
+
+        _calls.Ask(caller, Names.Find(address), request, timeoutUs, onResponse);
+    }
+
+    /// <summary>Restarts a process after a while.</summary>
+    public void RestartLater(BootstrappingNode node) => _world.Events.After(_random.Between(MinRestartUs, MaxRestartUs), node.Start);
+
+    /// <summary>Called when a machine has settled on a list and starts to found.</summary>
+    public void OnMembersChosen(BootstrappingNode node)
+    {
+        Rules.OnMembersChosen(node);
+        _nemesis.Aim(node);
+    }
+
+    /// <summary>Called when a machine has made an identity durable.</summary>
+    public void Written(BootstrappingNode node, NodeIdentity identity)
+    {
+        Rules.Found(node, identity);
+        _nemesis.Aim(node);
+    }
+
+    /// <summary>Called when a machine with an empty disk has joined.</summary>
+    public void Joined(SimulatedMachine machine)
+        => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
+
+    /// <summary>Called when a machine is durably formed. It runs as a member once a majority is formed too, possibly a moment later than a real server
+    /// would.</summary>
+    public void Formed(BootstrappingNode node, NodeIdentity identity)
+    {
+        if (IsBootstrapped)
+        {
+            if (identity.Cluster == _world.Cluster)
+            {
+                node.Admit(identity);
+            }
+
+            return;
+        }
+
+        if (Rules.HasMajority(identity.Cluster))
+        {
+            Begin(identity);
+        }
+    }
+
+    /// <summary>A machine stopped because its disk does not match a formed cluster. An operator looks at it and restarts it with an empty disk.</summary>
+    public void Refused(BootstrappingNode node)
+    {
+        _world.Coverage.Hit("founder without its disk refused");
+        if (node.OnDisk is not null)
+        {
+            node.Wipe("an operator saw that its data belongs to another cluster");
+        }
+
+        RestartLater(node);
+    }
+
+    private static string Describe(BootstrappingNode node)
+        => $"{node.Name}: {node.Detail}, on its disk {node.OnDisk?.State.ToString() ?? "nothing"} {node.OnDisk?.Cluster}";
+
+    private void Begin(NodeIdentity identity)
+    {
+        IsBootstrapped = true;
+        _world.Trace.Print(
+            $"cluster {identity.Cluster} is founded by {string.Join(", ", identity.InitialMembers.Voters.Select(member => member.Name))}, out of {_nodes.Count} "
+            + $"machines");
+        _world.Found(identity.InitialMembers, identity.Cluster);
+        foreach (Member member in identity.InitialMembers.Voters)
+        {
+            BootstrappingNode founder = _nodes.Single(node => node.Name == member.Name);
+            NodeIdentity? onDisk = founder.OnDisk;
+            if (onDisk?.Cluster != identity.Cluster)
+            {
+                Lose(founder, member.Id);
+            }
+            else if (onDisk.State == BootstrapPhase.Formed && founder.IsUp)
+            {
+                founder.Admit(onDisk);
+            }
+        }
+    }
+
+    // It had confirmed, and lost its disk before the others were formed. Its member is lost, and the machine must not return under that id.
+    private void Lose(BootstrappingNode founder, NodeId member)
+    {
+        _world.Coverage.Hit("founder's disk lost before its cluster was formed");
+        SimulatedMachine lost = founder.Machine;
+        founder.Replace(_world.AddMachine(lost.Name, lost.Address));
+        _world.LoseInitialMember(lost, member);
+        Membership.NoteDiskLoss();
+        RestartLater(founder);
+    }
+
+    private byte[]? Answer(BootstrappingNode caller, int callerIncarnation, SimulatedMachine asked, byte[] request)
+    {
+        if (asked.Replica is { } replica)
+        {
+            NodeIdentity identity = asked.Identity!;
+            BootstrapResponder front = ResponderOf(asked, identity);
+            PeerIdentity member = new(identity.Cluster, identity.Node, asked.Name, ClientAddressOf(asked), asked.Address);
+            return asked.IsPaused
+                ? null : front.Answer(request, member, replica.Status.AppliedConfiguration, asked.NowMs,
+                status => front.Formation!.Receive(status, asked.NowMs) || true);
+        }
+
+        if (_nodes.Find(one => one.Machine == asked) is not { IsUp: true } node)
+        {
+            return null;
+        }
+
+        if (node.IsSearching && BootstrapResponder.IsProbe(request))
+        {
+            Rules.Asked(caller.Name, callerIncarnation, node);
+        }
+
+        return node.Answer(request);
+    }
+
+    // What a running node tells founders that were away, and machines that are searching.
+    private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
+    {
+        if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)
+        {
+            return front.Responder;
+        }
+
+        PeerInfo self = new()
+        {
+            Name = machine.Name,
+            Stage = NodeStage.Unknown,
+            Incarnation = _random.NextBits(),
+            PeerAddress = machine.Address,
+            ClientAddress = ClientAddressOf(machine)
+        };
+        BootstrapState course = new(self, search: null, identity, given: null);
+        course.BecameMember(identity.Cluster, identity.Node);
+        BootstrapResponder responder = new(new PeerIdentity(ClusterId.None, NodeId.None, machine.Name, ClientAddressOf(machine), machine.Address), course)
+        {
+            Formation = new BootstrapProtocol(machine.Name, course.InitialMembers!, identity, _random.NextBits),
+        };
+        _responders[machine.Number] = (machine.Incarnation, responder);
+        return responder;
+    }
+
+    // What the discovery documentation asks people to do: give up a founding that cannot finish, on every disk that holds it.
+    private void Look()
+    {
+        foreach (BootstrappingNode node in _nodes.Where(node => !node.IsOver && !node.Joins))
+        {
+            if (node.OnDisk is { } left && (IsBootstrapped ? left.Cluster != _world.Cluster : IsStuck(left)))
+            {
+                Rules.GivenUp(left.Cluster);
+                _world.Coverage.Hit(IsBootstrapped ? "second founding abandoned by an operator" : "stuck founding abandoned by an operator");
+                node.Wipe("an operator gave up its founding");
+                RestartLater(node);
+            }
+        }
+
+        if (!IsFinished)
+        {
+            _world.Events.After(LookUs, Look);
+        }
+    }
+
+    private bool IsStuck(NodeIdentity left)
+        => IsHealed && _world.Events.NowUs > _healedUs + StuckUs
+            && !_nodes.Exists(other => other.OnDisk is { State: BootstrapPhase.Formed } formed && formed.Cluster == left.Cluster);
+}

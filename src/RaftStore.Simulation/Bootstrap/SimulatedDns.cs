@@ -1,0 +1,81 @@
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Bootstrap;
+
+/// <summary>Simulates DNS for the machines: a single name that should return every machine. While the founding is hindered, answers lack some machines,
+/// include wrong ones, come late or do not come at all.</summary>
+internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults)
+{
+    private const string Moved = "moved-";
+    private const string ForeignAddress = "stranger-";
+
+    /// <summary>The minimum time for an answer, in microseconds.</summary>
+    private const long MinResponseUs = 200;
+
+    private readonly RandomStream _random = new(world.Seed, "names");
+
+    /// <summary>True once every answer is complete, correct and immediate.</summary>
+    public bool IsRight { get; set; }
+
+    /// <summary>Looks up the name; the answer comes later.</summary>
+    /// <param name="caller">The machine that asks.</param>
+    /// <param name="onResponse">Receives the addresses, and the reason if there are none.</param>
+    public void Ask(BootstrappingNode caller, Action<string[], string> onResponse)
+    {
+        bool showsHalf = faults.NameShowsHalves && !IsRight;
+        string[] shown = [.. bootstrap.Present.Where(machine => !showsHalf || InFirstHalf(machine) == InFirstHalf(caller.Machine))
+            .Select(machine => machine.Address).Distinct(StringComparer.Ordinal)];
+        string trouble = "";
+        long delayUs = MinResponseUs;
+        if (!IsRight)
+        {
+            delayUs = faults.MaxNameLateMs == 0 ? delayUs : _random.Between(MinResponseUs, 1000L * faults.MaxNameLateMs);
+            (shown, trouble) = Spoil(shown);
+        }
+
+        Array.Sort(shown, StringComparer.Ordinal);
+        world.Events.After(delayUs, () => onResponse(shown, trouble));
+    }
+
+    /// <summary>The machine at an address; null if there is none.</summary>
+    public SimulatedMachine? Find(string address)
+    {
+        if (address.StartsWith(Moved, StringComparison.Ordinal))
+        {
+            address = address[Moved.Length..];
+        }
+
+        return world.Machines.LastOrDefault(machine => machine.Address == address);
+    }
+
+    /// <summary>True if something other than a node answers at that address.</summary>
+    public static bool IsForeign(string address) => address.StartsWith(ForeignAddress, StringComparison.Ordinal);
+
+    // A replacement machine is in the same half as the one it replaces.
+    private bool InFirstHalf(SimulatedMachine machine) => new RandomStream(world.Seed, $"half of {machine.Name}").OneIn(2);
+
+    private (string[] Shown, string Trouble) Spoil(string[] right)
+    {
+        if (_random.PerMille(faults.NameFailedPerMille))
+        {
+            world.Coverage.Hit("name query failed");
+            return ([], "the name cannot be resolved: the name server does not answer");
+        }
+
+        List<string> shown = [.. right.Where(_ => !_random.PerMille(faults.NameMissingPerMille))];
+        world.Coverage.Hit("name answer missing a machine", shown.Count < right.Length ? 1 : 0);
+        if (_random.PerMille(faults.NameStalePerMille))
+        {
+            shown.Add(_random.Below(3) switch
+            {
+                0 => $"gone-{_random.Below(2)}:1",
+                1 => $"{ForeignAddress}{_random.Below(2)}:1",
+                _ => Moved + bootstrap.Nodes[_random.Below(bootstrap.Nodes.Count)].Machine.Address,
+            });
+            world.Coverage.Hit("stale address returned");
+        }
+
+        return ([.. shown], shown.Count == 0 ? "the name has no address" : "");
+    }
+}

@@ -1,0 +1,114 @@
+using System.Buffers.Binary;
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Bootstrap;
+
+/// <summary>Carries questions and answers between machines that may not have an id yet. Each exchange is a short connection over a separate simulated
+/// network, which is as unreliable as the run's own. Machines are identified by their numbers.</summary>
+internal sealed class SimulatedRpc
+{
+    /// <summary>How long until a lost part of a connection is sent again, in microseconds, as TCP does.</summary>
+    private const long RetransmitUs = 300_000;
+
+    /// <summary>The longest time until a refused connection is noticed, in microseconds.</summary>
+    private const long MaxRefusedUs = 20_000;
+
+    private readonly World _world;
+    private readonly RandomStream _random;
+    private readonly Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> _serve;
+    private readonly SortedDictionary<uint, Call> _open = [];
+    private uint _lastNumber;
+
+    /// <summary>Creates the network.</summary>
+    /// <param name="world">The run.</param>
+    /// <param name="serve">Answers a question at a machine, given the asker and the asker's current life; null for no answer.</param>
+    public SimulatedRpc(World world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
+    {
+        _world = world;
+        _serve = serve;
+        _random = new RandomStream(world.Seed, "calls");
+        Network = new SimulatedNetwork(world.Events, new RandomStream(world.Seed, "network of the founding"), Deliver)
+        {
+            Faults = world.Profile.Network,
+            Sent = (_, _, _, frame) => world.Trace.Note(Crc32C.Compute(frame)),
+        };
+    }
+
+    /// <summary>The network that carries the calls.</summary>
+    public SimulatedNetwork Network { get; }
+
+    /// <summary>Asks a question.</summary>
+    /// <param name="caller">The machine that asks.</param>
+    /// <param name="asked">The machine that is asked; null if there is none.</param>
+    /// <param name="request">The question.</param>
+    /// <param name="timeoutUs">When to give up, in microseconds from now.</param>
+    /// <param name="onResponse">Called exactly once, and never immediately: with the answer, or null if there is none.</param>
+    public void Ask(BootstrappingNode caller, SimulatedMachine? asked, byte[] request, long timeoutUs, Action<byte[]?> onResponse)
+    {
+        if (asked is null)
+        {
+            _world.Events.After(_random.OneIn(2) ? timeoutUs : _random.Between(1, MaxRefusedUs), () => onResponse(null));
+            return;
+        }
+
+        uint number = ++_lastNumber;
+        _open.Add(number, new Call(caller, caller.Incarnation, onResponse));
+        NodeId from = IdOf(caller.Machine);
+        NodeId to = IdOf(asked);
+        Send(from, to, number, request);
+        _world.Events.After(timeoutUs, () =>
+        {
+            if (_open.Remove(number))
+            {
+                onResponse(null);
+            }
+        });
+    }
+
+    private static NodeId IdOf(SimulatedMachine machine) => new((uint)machine.Number);
+
+    private static PeerFrame Frame(uint number, byte[] content)
+    {
+        byte[] frame = new byte[sizeof(uint) + content.Length];
+        BinaryPrimitives.WriteUInt32LittleEndian(frame, number);
+        content.CopyTo(frame, sizeof(uint));
+        return new PeerFrame(frame, []);
+    }
+
+    // As long as the asker is waiting for the answer.
+    private void Send(NodeId from, NodeId to, uint number, byte[] request)
+    {
+        if (_open.ContainsKey(number))
+        {
+            Network.Send(from, to, PeerChannel.Control, Frame(number, request));
+            _world.Events.After(RetransmitUs, () => Send(from, to, number, request));
+        }
+    }
+
+    private void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
+    {
+        uint number = BinaryPrimitives.ReadUInt32LittleEndian(frame);
+        if (!_open.TryGetValue(number, out Call? call))
+        {
+            return;
+        }
+
+        byte[] content = frame[sizeof(uint)..];
+        if (channel == PeerChannel.Bulk)
+        {
+            _open.Remove(number);
+            call.Answered(content);
+        }
+        else if (_serve(call.Caller, call.CallerIncarnation, _world.Machines[(int)to.Value - 1], content) is { } response)
+        {
+            Network.Send(to, from, PeerChannel.Bulk, Frame(number, response));
+        }
+    }
+
+    private sealed record Call(BootstrappingNode Caller, int CallerIncarnation, Action<byte[]?> Answered);
+}

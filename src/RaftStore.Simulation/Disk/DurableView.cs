@@ -1,0 +1,59 @@
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Simulation.Disk;
+
+/// <summary>Shows what the worst possible power cut would leave now, without copying anything. Read-only, and valid until the disk is next used.</summary>
+internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
+{
+    public IFile Open(string path, FileOpenMode mode) => mode != FileOpenMode.CreateNew && root.Find(path, durable: true) is SimulatedFile file
+        ? new Handle(file)
+        : throw new StorageIoException("open", path, -1, SimulatedDisk.NoSuchFile, "no such file on the platter");
+
+    public bool FileExists(string path) => root.Find(path, durable: true) is SimulatedFile;
+
+    /// <summary>The file's content; null if there is no such file.</summary>
+    public DurableImage? ImageOf(string path) => (root.Find(path, durable: true) as SimulatedFile)?.DurableImage;
+
+    /// <summary>Whether the file still has the same content; see <see cref="SimulatedFile.IsUnchanged"/>.</summary>
+    public bool IsUnchanged(string path, in DurableImage image, long bytes) => root.Find(path, durable: true) is SimulatedFile file
+        && file.IsUnchanged(image, bytes);
+
+    public bool DirectoryExists(string path) => root.Find(path, durable: true) is SimulatedDirectory;
+
+    public IReadOnlyList<string> ListFiles(string directory) => List<SimulatedFile>(directory);
+
+    public IReadOnlyList<string> ListDirectories(string directory) => List<SimulatedDirectory>(directory);
+
+    public void CreateDirectory(string path) => throw ReadOnly();
+
+    public void Rename(string from, string to) => throw ReadOnly();
+
+    public void Delete(string path) => throw ReadOnly();
+
+    public void DeleteDirectory(string path) => throw ReadOnly();
+
+    public void SyncDirectory(string directory) => throw ReadOnly();
+
+    public long FreeBytes(string directory) => 0;
+
+    public IDisposable? TryLock(string path) => throw ReadOnly();
+
+    private List<string> List<T>(string directory) => (root.Find(directory, durable: true) as SimulatedDirectory)?.List<T>(durable: true) ?? [];
+
+    private static InvalidOperationException ReadOnly() => new("a platter can only be read");
+
+    private sealed class Handle(SimulatedFile file) : IFile
+    {
+        public long LengthBytes => file.DurableLengthBytes;
+
+        public int Read(long offsetBytes, Span<byte> target) => file.ReadDurable(offsetBytes, target);
+
+        public void Write(long offsetBytes, ReadOnlySpan<byte> source) => throw ReadOnly();
+
+        public void DataSync() => throw ReadOnly();
+
+        public void Dispose()
+        {
+        }
+    }
+}

@@ -1,0 +1,247 @@
+using RaftStore.Raft;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>Makes disks fail, fill up and rot while machines use them, and checks the consequences.</summary>
+internal sealed class DiskFault
+{
+    private const int NoSpace = 28;
+    private const int QuotaExceeded = 122;
+    private const int IoError = 5;
+
+    private readonly World _world;
+    private readonly MembershipWorkload _membership;
+    private readonly ClusterInvariants _invariants;
+    private readonly RandomStream _random;
+
+    // What a machine knew for certain when its disk was damaged, by machine number: it never continues with less. A power cut may lose the note of the
+    // durable end after the last sync. Then rot in what that sync wrote cannot be told from a torn tail.
+    private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
+
+    public DiskFault(World world, MembershipWorkload membership, ClusterInvariants invariants)
+    {
+        _world = world;
+        _membership = membership;
+        _invariants = invariants;
+        _random = new RandomStream(world.Seed, "disk trouble");
+    }
+
+    public void Start()
+    {
+        Every(_world.Profile.DiskErrorEveryMs, Fail);
+        Every(_world.Profile.DiskFullEveryMs, Fill);
+        Every(_world.Profile.DamageEveryMs, Rot);
+    }
+
+    /// <summary>Starts the process on a machine.</summary>
+    /// <returns>False if its disk prevented that.</returns>
+    public bool Start(SimulatedMachine machine, Action boot)
+    {
+        try
+        {
+            boot();
+            CheckKnown(machine);
+            return true;
+        }
+        catch (SimulatedPowerCutException)
+        {
+            machine.PowerCut();
+        }
+        catch (StorageIoException exception)
+        {
+            machine.Kill($"could not start: {exception.Message}");
+        }
+        catch (DataDirectoryException exception) when (machine.IsDamaged)
+        {
+            Replace(machine, exception);
+            _world.Coverage.Hit("damaged disk refused, node replaced");
+        }
+        catch (DataDirectoryException exception)
+        {
+            throw new SimulationFailureException($"machine {machine.Id} finds its data damaged, although nothing damaged it: {exception.Message}", exception);
+        }
+
+        return false;
+    }
+
+    /// <summary>Runs a step of a process that uses its disk.</summary>
+    /// <returns>False if that ended the process.</returns>
+    public bool Run(SimulatedMachine machine, Action work)
+    {
+        try
+        {
+            work();
+
+            // If the disk failed and no exception came, the process has retried or ignored the error. Then the contents of the disk are unknown.
+            Require.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
+            return true;
+        }
+        catch (SimulatedPowerCutException)
+        {
+            machine.PowerCut();
+        }
+        catch (StorageIoException exception)
+        {
+            // If only requests that need space are refused, a node keeps running. It stops if the file system reports a full disk for any operation: after a
+            // failed sync the disk's contents are unknown, whatever the reason.
+            bool isPlanned = exception == machine.Disk.PlannedFailure;
+            Require.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
+            _world.Coverage.Hit("log failed");
+            _world.Coverage.Hit("log failed on a full disk", exception.Errno == NoSpace ? 1 : 0);
+            machine.Kill($"exit code 4: {exception.Message}");
+        }
+        catch (DataDirectoryException exception) when (machine.IsDamaged)
+        {
+            Replace(machine, exception);
+            _world.Coverage.Hit("damage found in use, node replaced");
+        }
+
+        return false;
+    }
+
+    /// <summary>Runs a machine's pump.</summary>
+    /// <returns>False if that ended its process.</returns>
+    public bool RunLoop(SimulatedMachine machine)
+    {
+        try
+        {
+            machine.ApplyDelay.RunLoop();
+            return true;
+        }
+        catch (RaftInvariantException exception)
+        {
+            throw new SimulationFailureException($"machine {machine.Id} stops itself: {exception.Message}", exception);
+        }
+        catch (LostEntriesException exception) when (machine.IsDamaged)
+        {
+            // Rot and a power cut together had looked like a torn tail, but the leader knows better.
+            Replace(machine, exception);
+            _world.Coverage.Hit("lost entries noticed, node replaced");
+            return false;
+        }
+    }
+
+    // The files must not be repaired by hand. An operator inserts an empty disk, and the machine joins again.
+    private void Replace(SimulatedMachine machine, Exception exception)
+    {
+        machine.Kill($"exit code 3: {exception.Message}");
+        _membership.LoseDisk(machine);
+    }
+
+    private void Every(int meanMs, Action<SimulatedMachine> strike)
+    {
+        if (meanMs == 0)
+        {
+            return;
+        }
+
+        _world.Events.After(_random.Between(1, 2000L * meanMs), () =>
+        {
+            if (!_world.IsHealed)
+            {
+                IReadOnlyList<SimulatedMachine> present = _world.Present;
+                strike(present[_random.Below(present.Count)]);
+                Every(meanMs, strike);
+            }
+        });
+    }
+
+    private void Fail(SimulatedMachine machine)
+    {
+        bool isLasting = _random.OneIn(2);
+        int errno = _random.Below(4) switch { 0 => QuotaExceeded, 1 => NoSpace, _ => IoError };
+        machine.Disk.FailAfter(_random.Between(1, 60), errno, isLasting ? long.MaxValue : _random.Between(1, 3));
+        _world.Trace.Print($"{machine.Id}'s disk is about to fail {(isLasting ? "permanently" : "briefly")} with errno {errno}");
+        RestartLater(machine);
+    }
+
+    private void Fill(SimulatedMachine machine)
+    {
+        long refusedBefore = machine.Disk.RefusedForSpace;
+        machine.Disk.CapacityBytes = machine.Disk.UsedBytes + (_random.OneIn(3) ? _random.Between(0, 150_000) : 0);
+        _world.Trace.Print($"{machine.Id}'s disk has {machine.Disk.CapacityBytes - machine.Disk.UsedBytes} bytes left");
+        _world.Events.After(_random.Between(500_000, 9_000_000), () =>
+        {
+            _world.Coverage.Hit("disk full", machine.Disk.RefusedForSpace > refusedBefore ? 1 : 0);
+            _world.Coverage.Hit("log had no room", machine.Replica is { Status.HasLogSpace: false } ? 1 : 0);
+            machine.Disk.CapacityBytes = long.MaxValue;
+            _world.Trace.Print($"{machine.Id}'s disk has room again");
+            RestartLater(machine);
+        });
+    }
+
+    // While in use, or between two lives of the process. From now on the machine counts as lost, since any later read may hit the damage.
+    private void Rot(SimulatedMachine machine)
+    {
+        if (_membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !_membership.Budget.CanLose([machine]))
+        {
+            return;
+        }
+
+        long durable = replica.Core.DurableIndex;
+
+        // A term that it has only just heard of, and has told nobody, may be lost with the process.
+        long term = _invariants.DurableHardState(machine).Term;
+        if (_random.OneIn(2))
+        {
+            if (Damage.Inflict(machine.Disk, _random, ofSnapshot: _random.OneIn(2)) is { } rot)
+            {
+                machine.IsDamaged = Print(machine, rot);
+                _world.Coverage.Hit("disk damaged in use");
+                _known[machine.Number] = (Math.Min(replica.Core.CommitIndex, durable), term, machine.Disk.SectorsLost);
+                _membership.NoteDiskLoss();
+            }
+
+            return;
+        }
+
+        machine.Kill("killed");
+        machine.IsDamaged = Damage.Inflict(machine.Disk, _random) is { } damage && Print(machine, damage);
+        _membership.NoteDiskLoss();
+        machine.Start();
+        if (machine.IsUp)
+        {
+            Require.That(
+                machine.Replica!.Core.LastEntry.Index >= durable && machine.Replica.Core.Term >= term,
+                $"{machine.Id} keeps running with a log up to {machine.Replica.Core.LastEntry} in term {machine.Replica.Core.Term}, although {durable} was "
+                    + $"durable in term {term} before its disk was damaged");
+            _world.Coverage.Hit("damaged disk repaired or harmless");
+        }
+    }
+
+    private void CheckKnown(SimulatedMachine machine)
+    {
+        if (_known.TryGetValue(machine.Number, out (long Committed, long Term, long SectorsLost) known) && known.SectorsLost == machine.Disk.SectorsLost)
+        {
+            (EntryId last, long term) = (machine.Replica!.Core.LastEntry, machine.Replica.Core.Term);
+            Require.That(
+                last.Index >= known.Committed && term >= known.Term,
+                $"{machine.Id} starts with a log up to {last} in term {term}, although committed entry {known.Committed} was durable here in term "
+                    + $"{known.Term} when its disk was damaged");
+            _world.Coverage.Hit("node started from a disk damaged in use");
+        }
+    }
+
+    private bool Print(SimulatedMachine machine, Damage damage)
+    {
+        _world.Trace.Print($"{machine.Id}'s disk is damaged: {damage.Description}");
+        _world.Coverage.Hit("disk damaged");
+        _world.Coverage.Hit($"disk damaged: {damage.Kind}");
+        return true;
+    }
+
+    private void RestartLater(SimulatedMachine machine) => _world.Events.After(_random.Between(10_000, 4_000_000), () =>
+    {
+        if (!machine.IsUp)
+        {
+            machine.Start();
+        }
+    });
+}

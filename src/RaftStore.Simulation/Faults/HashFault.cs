@@ -1,0 +1,66 @@
+using System.Globalization;
+using RaftStore.Kv;
+using RaftStore.Node;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Messages;
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>Makes one machine believe that its state is wrong, and has it repaired. Each state hash that the machine receives from the others is replaced by
+/// a false one, always the same. Its state is right throughout, so all rules apply to it as usual.</summary>
+internal sealed class HashFault
+{
+    private readonly World _world;
+    private readonly MembershipWorkload _membership;
+    private readonly RandomStream _random;
+    private SimulatedMachine? _victim;
+    private RepairOperator? _repair;
+
+    public HashFault(World world, MembershipWorkload membership)
+    {
+        _world = world;
+        _membership = membership;
+        _random = new RandomStream(world.Seed, "deceiver");
+    }
+
+    public void Start()
+    {
+        if (_world.Profile.FalsifiesHashes)
+        {
+            _victim = _world.Machines[_random.Below(_world.Profile.Machines)];
+            _repair = new RepairOperator(_world, _membership, _random, _victim, () => false);
+            Again();
+        }
+    }
+
+    /// <summary>The frame as that machine receives it.</summary>
+    public byte[] Pass(SimulatedMachine receiver, NodeId from, PeerChannel channel, byte[] frame)
+    {
+        bool isMeant = receiver == _victim && _repair is { IsQuarantined: false, IsOver: false };
+        if (!isMeant || new FrameDecoder(_world.Cluster, receiver.Id).TryDecode(from, channel, frame, out Message? message) is not null
+            || message is not StateHashReport report)
+        {
+            return frame;
+        }
+
+        UInt128 hash = ~UInt128.Parse(report.State.Hash, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+        StateHash other = report.State with { Hash = hash.ToString("x32", CultureInfo.InvariantCulture) };
+        PeerFrame altered = StateHashCodec.Encode(new Envelope(_world.Cluster, from, receiver.Id, report.Term), report with { State = other });
+        return SimulatedNetwork.Flatten(altered);
+    }
+
+    private void Again() => _world.Events.After(_random.Between(100_000, 1_000_000), () =>
+    {
+        _repair!.Look();
+        if (!_repair.IsOver)
+        {
+            Again();
+        }
+    });
+}

@@ -1,0 +1,79 @@
+using System.Collections.Immutable;
+using RaftStore.Node;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>Speaks to machines from outside, as a non-member or in a member's name with an impossible term. It knows the cluster's id and every node's term,
+/// which anybody could find out. It must not prevent elections; the second phase shows whether it did.</summary>
+internal sealed class MessageFault
+{
+    private readonly World _world;
+    private readonly RandomStream _random;
+
+    public MessageFault(World world)
+    {
+        _world = world;
+        _random = new RandomStream(world.Seed, "intruder");
+    }
+
+    public void Start()
+    {
+        if (_random.OneIn(2))
+        {
+            Again(_random.Between(50, 2_000));
+        }
+    }
+
+    private void Again(long meanMs) => _world.Events.After(_random.Between(1, 2000 * meanMs), () =>
+    {
+        if (!_world.IsHealed)
+        {
+            Speak();
+            Again(meanMs);
+        }
+    });
+
+    private void Speak()
+    {
+        IReadOnlyList<SimulatedMachine> present = _world.Present;
+        if (present.Count == 0 || present[_random.Below(present.Count)] is not { Replica: { } replica } victim)
+        {
+            return;
+        }
+
+        bool isForeign = _random.OneIn(2);
+        NodeId from = isForeign ? new NodeId(World.FirstForeignId + (uint)_random.Below(3)) : present[_random.Below(present.Count)].Id;
+        if (from == victim.Id)
+        {
+            return;
+        }
+
+        long[] steps = [0, 1, 100, 1L << 40, (1L << 60) - replica.Core.Term];
+        long term = Math.Max(1, replica.Core.Term + steps[isForeign ? _random.Below(steps.Length) : _random.Between(3, 4)]);
+        PeerFrame frame = MessageEncoder.Encode(_world.Cluster, Draw(from, victim.Id, term), out PeerChannel channel);
+        victim.Receive(from, channel, SimulatedNetwork.Flatten(frame));
+        _world.Coverage.Hit(isForeign ? "stranger sent a message" : "impossible term sent in a member's name");
+    }
+
+    private Message Draw(NodeId from, NodeId to, long term)
+    {
+        EntryId last = new(1L << 50, term);
+        return _random.Below(6) switch
+        {
+            0 => new VoteRequest(from, to, term, last, IsTransfer: true),
+            1 => new PreVoteRequest(from, to, term, last),
+            2 => new PreVoteResponse(from, to, term, VoteGranted: false),
+            3 => new AppendEntries(from, to, term, last, ImmutableArray<EntryBatch>.Empty, last.Index),
+            4 => new Heartbeat(from, to, term, LeaderCommit: 0, ReadRound: 1, EchoedStampMs: -1, QuorumAgeMs: 0, CommitAtEcho: 0),
+            _ => new TimeoutNow(from, to, term),
+        };
+    }
+}

@@ -1,0 +1,95 @@
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>What an operator does about a quarantined machine: perhaps restart it, which changes nothing, and then have it repaired.</summary>
+internal sealed class RepairOperator
+{
+    private readonly World _world;
+    private readonly MembershipWorkload _membership;
+    private readonly RandomStream _random;
+    private readonly SimulatedMachine _machine;
+    private readonly Func<bool> _isRight;
+    private bool _wasRestarted;
+    private bool _isAsked;
+    private int _incarnation;
+
+    /// <summary>Takes care of a machine.</summary>
+    /// <param name="isRight">Whether its state is right after all, as far as a person can tell by comparing it with the others.</param>
+    public RepairOperator(World world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
+    {
+        _world = world;
+        _membership = membership;
+        _random = random;
+        _machine = machine;
+        _isRight = isRight;
+    }
+
+    /// <summary>True while the machine is seen in quarantine.</summary>
+    public bool IsQuarantined { get; private set; }
+
+    /// <summary>True once a repair was requested and the quarantine has ended.</summary>
+    public bool IsOver { get; private set; }
+
+    /// <summary>Checks the machine, and acts if necessary.</summary>
+    public void Look()
+    {
+        if (_machine.Replica is not { } replica)
+        {
+            return;
+        }
+
+        if (replica.Status.Divergence is not { } report)
+        {
+            Ended();
+            return;
+        }
+
+        _incarnation = _machine.Incarnation;
+        if (!IsQuarantined)
+        {
+            IsQuarantined = true;
+            _isAsked = false;
+            _world.Trace.Print($"{_machine.Id} is quarantined: {report}");
+            _world.Coverage.Hit("node quarantined");
+        }
+        else if (!_wasRestarted && _random.OneIn(3) && _machine.Disk.FileExists($"{SimulatedMachine.DataPath}/{QuarantineMarker.Name}"))
+        {
+            Restart();
+        }
+        else if (_world.DrawRunning(_random) is { } asked)
+        {
+            _isAsked = true;
+            _membership.Run(AdminOperation.Repair(asked, _machine.Id, trusts: _isRight() && !report.HasMajority, timeoutMs: 1_000, _ => { }));
+        }
+    }
+
+    private void Restart()
+    {
+        _wasRestarted = true;
+        _machine.Kill("an operator restarts it");
+        _machine.Start();
+        bool isLost = _machine.Replica is { Status.Divergence: null };
+        Require.That(!isLost, $"{_machine.Id} was restarted and is no longer quarantined");
+        _world.Coverage.Hit("quarantine survived a restart", _machine.IsUp ? 1 : 0);
+    }
+
+    // A crash may come before the quarantine is on disk; then the node detects the fault again.
+    private void Ended()
+    {
+        if (!IsQuarantined)
+        {
+            return;
+        }
+
+        bool isSameIncarnation = _incarnation == _machine.Incarnation;
+        Require.That(_isAsked || !isSameIncarnation, $"{_machine.Id} is no longer quarantined, but nobody asked for that");
+        _world.Coverage.Hit("quarantined node repaired", _isAsked && isSameIncarnation ? 1 : 0);
+        IsOver = _isAsked;
+        IsQuarantined = false;
+    }
+}

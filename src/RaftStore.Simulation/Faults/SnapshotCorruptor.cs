@@ -1,0 +1,122 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Text;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.State;
+using RaftStore.Raft;
+using RaftStore.Simulation.Clients;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>Rewrites a snapshot so that one value is different but every checksum is right, even the state hash. A node cannot tell it from a true one by
+/// itself.</summary>
+internal static class SnapshotCorruptor
+{
+    /// <summary>Rewrites the newest snapshot in a data directory that is not in use.</summary>
+    /// <returns>The changed version; null if there is no snapshot, or if it lacks the key with the lasting value.</returns>
+    public static CorruptVersion? Rewrite(IFileSystem files, string dataPath)
+    {
+        using DataDirectory directory = DataDirectory.Open(files, dataPath);
+        ClusterId cluster = directory.Identity!.Cluster;
+        SnapshotStore store = SnapshotStore.Open(files, directory.SnapshotPath, cluster);
+        if (store.Latest is not { } latest)
+        {
+            return null;
+        }
+
+        byte[] content = Read(store, latest);
+        if (Alter(content) is not { } altered)
+        {
+            return null;
+        }
+
+        // A node that had this state all along would not have recorded the right hash.
+        files.Delete(CheckpointFile.PathIn(directory.WalPath));
+        files.SyncDirectory(directory.WalPath);
+        files.Delete($"{directory.SnapshotPath}/{latest.FileName}");
+        SnapshotStore emptied = SnapshotStore.Open(files, directory.SnapshotPath, cluster);
+        using SnapshotFileWriter writer = emptied.Create(latest.Metadata);
+        writer.Write(content);
+        writer.Commit();
+        return altered;
+    }
+
+    private static byte[] Read(SnapshotStore store, SnapshotFile file)
+    {
+        ArrayBufferWriter<byte> content = new();
+        using SnapshotFileReader reader = store.OpenContent(file);
+        for (ReadOnlyMemory<byte> block = reader.ReadBlock(); !block.IsEmpty; block = reader.ReadBlock())
+        {
+            content.Write(block.Span);
+        }
+
+        return content.WrittenSpan.ToArray();
+    }
+
+    private static CorruptVersion? Alter(byte[] content)
+    {
+        List<Place> places = [.. PlacesIn(content)];
+        if (places.Find(place => place.KeyText == Workload.LastingKey) is not { } chosen)
+        {
+            return null;
+        }
+
+        content[chosen.ValueOffset] = CorruptVersion.Mark;
+        VersionTotals totals = default;
+        foreach (Place place in places)
+        {
+            byte[] keyAndValue = [.. place.Key.Span, .. content.AsSpan(place.ValueOffset, place.ValueBytes)];
+            totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp), replacedBytes: 0);
+        }
+
+        StateSummary header = SnapshotFormat.ReadHeader(content, out int tables, out _);
+        SnapshotFormat.WriteHeader(content, header with { VersionSum = totals.HashSum }, tables);
+        return new CorruptVersion(chosen.KeyText, chosen.Stamp.ModRevision);
+    }
+
+    private static IEnumerable<Place> PlacesIn(byte[] content)
+    {
+        int offset = KeysOffset(content);
+        while (offset < content.Length)
+        {
+            int keyBytes = BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset));
+            int versions = BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset + sizeof(int)));
+            ReadOnlyMemory<byte> key = content.AsMemory(offset + SnapshotFormat.KeyHeaderBytes, keyBytes);
+            offset += SnapshotFormat.KeyHeaderBytes + keyBytes;
+            for (int i = 0; i < versions; i++)
+            {
+                VersionStamp stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
+                yield return new Place(key, stamp, offset + SnapshotFormat.VersionHeaderBytes, valueBytes);
+                offset += SnapshotFormat.VersionHeaderBytes + valueBytes;
+            }
+        }
+    }
+
+    // The keys follow the tables, of which only the lengths matter here.
+    private static int KeysOffset(byte[] content)
+    {
+        _ = SnapshotFormat.ReadHeader(content, out int tables, out _);
+        int offset = SnapshotFormat.HeaderBytes;
+        for (; tables > 0; tables--)
+        {
+            _ = SnapshotFormat.ReadTableHeader(content.AsSpan(offset), out long records);
+            offset += SnapshotFormat.TableHeaderBytes;
+            for (; records > 0; records--)
+            {
+                offset += SnapshotFormat.RecordHeaderBytes + BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset));
+            }
+        }
+
+        return offset;
+    }
+
+    private sealed record Place(ReadOnlyMemory<byte> Key, VersionStamp Stamp, int ValueOffset, int ValueBytes)
+    {
+        public string KeyText => Encoding.ASCII.GetString(Key.Span);
+    }
+}

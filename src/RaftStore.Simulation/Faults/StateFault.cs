@@ -1,0 +1,116 @@
+using System.Text;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
+using RaftStore.Node;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>Really corrupts the state of one machine: while it is down, one value in its newest snapshot is changed, with every checksum right. Only
+/// comparing states between machines can find that.</summary>
+internal sealed class StateFault
+{
+    /// <summary>After the last write, a machine whose state differs from the leader's at the same index must be quarantined within this time.</summary>
+    private const long FoundWithinUs = 10_000_000;
+
+    private readonly World _world;
+    private readonly MembershipWorkload _membership;
+    private readonly Workload _workload;
+    private readonly InjectedCorruption _corruption;
+    private readonly RandomStream _random;
+    private readonly List<RepairOperator> _repairs = [];
+    private readonly SortedDictionary<int, long> _differsSinceUs = [];
+
+    public StateFault(World world, MembershipWorkload membership, Workload workload)
+    {
+        (_world, _membership, _workload, _corruption) = (world, membership, workload, workload.Invariants.Corruption);
+        _random = new RandomStream(world.Seed, "state forger");
+    }
+
+    public void Start()
+    {
+        if (_world.Profile.CorruptsState)
+        {
+            _corruption.Victim = _world.Machines[_random.Below(_world.Profile.Machines)];
+            _repairs.AddRange(_world.Machines.Select(machine =>
+                new RepairOperator(_world, _membership, _random, machine, () => machine.Replica!.View is { } view && !_corruption.IsIn(view))));
+            Corrupt();
+            Again();
+        }
+    }
+
+    private void Again() => _world.Events.After(_random.Between(100_000, 1_000_000), () =>
+    {
+        _repairs.ForEach(repair => repair.Look());
+        foreach (SimulatedMachine machine in _world.Machines)
+        {
+            CheckFound(machine);
+        }
+
+        Again();
+    });
+
+    private void Corrupt() => _world.Events.After(_random.Between(500_000, 4_000_000), () =>
+    {
+        if (_world.IsHealed)
+        {
+            return;
+        }
+
+        if (_corruption.Victim!.IsUp)
+        {
+            _corruption.Victim.Kill("somebody turns it off");
+        }
+
+        _corruption.Victim.Disk.ProcessKilled();
+        _corruption.Version = SnapshotCorruptor.Rewrite(_corruption.Victim.Disk, SimulatedMachine.DataPath);
+        if (_corruption.Version is null)
+        {
+            Corrupt();
+        }
+        else
+        {
+            _world.Coverage.Hit("state corrupted on disk");
+            (string key, long revision) = _corruption.Version;
+            _world.Trace.Print($"{_corruption.Victim.Id}'s state is corrupted: the value of '{key}' at revision {revision}");
+        }
+
+        _corruption.Victim.Start();
+    });
+
+    private void CheckFound(SimulatedMachine machine)
+    {
+        if (_corruption.Version is null || machine.Replica is not { } replica)
+        {
+            return;
+        }
+
+        if (replica.Status.Divergence is DivergenceReport report)
+        {
+            bool isWrong = _corruption.IsIn(replica.View);
+            _world.Coverage.Hit("false state found", isWrong ? 1 : 0);
+            Require.That(isWrong || _corruption.HasSpread || !report.HasMajority || machine == _corruption.Victim,
+                $"{machine.Id} is right, but is quarantined because of a majority's report: {report}");
+            _differsSinceUs.Remove(machine.Number);
+            return;
+        }
+
+        SimulatedMachine? leader = _world.Machines.FirstOrDefault(one => one.Replica is { Core.Role: Raft.RaftRole.Leader } leading
+            && leading.Core.Term == replica.Core.Term);
+        bool differs = _workload.IsFinished && replica.View is { } own && leader?.Replica!.View is { } leaders && leaders.AppliedIndex == own.AppliedIndex
+            && leaders.Hash != own.Hash;
+        if (!differs)
+        {
+            _differsSinceUs.Remove(machine.Number);
+        }
+        else if (!_differsSinceUs.TryAdd(machine.Number, _world.Events.NowUs))
+        {
+            long sinceUs = _differsSinceUs[machine.Number];
+            Require.That(_world.Events.NowUs - sinceUs < FoundWithinUs,
+                $"{machine.Id} has differed from its leader for {sinceUs / 1000} ms, and nobody has noticed");
+        }
+    }
+}

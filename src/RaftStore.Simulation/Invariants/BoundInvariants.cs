@@ -1,0 +1,114 @@
+using RaftStore.Node;
+using RaftStore.Node.Loop;
+using RaftStore.Node.Reads;
+using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Snapshots;
+using RaftStore.Node.Writes;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.State;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to fill the larger ones, so each is also compared with the objects
+/// it should count. That finds double counting and leaks long before the limit is reached.</summary>
+internal static class BoundInvariants
+{
+    /// <summary>Maximum bytes of a log that can be ready for writing: the one in use, the retained spares, and one more.</summary>
+    private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
+
+    /// <summary>Called when a pump has run.</summary>
+    public static void Check(SimulatedMachine machine)
+    {
+        Replica replica = machine.Replica!;
+        CheckCore(machine.Id, replica.Core);
+        CheckInput(machine.Id, replica.InputLoad, replica.LoopLoad, replica.Options);
+        CheckLoop(machine.Id, replica.LoopLoad);
+        Check(machine.Id, "waiting snapshot chunks", replica.SnapshotWorker.WaitingChunks, SnapshotWorker.MaxChunks);
+        foreach (Progress follower in replica.Core.Followers)
+        {
+            CheckWindow(machine.Id, follower, replica.Core.Options);
+            Check(machine.Id, $"bytes read from disk for {follower.Id}", follower.Fetched.Bytes, (2L * replica.Core.Options.LogFetchBytes)
+                + EntryBatch.MaxLengthBytes);
+        }
+    }
+
+    /// <summary>Called when a starting node has read its disk. Of the log, only entries that may still be cut, or that followers may need, can be in memory.
+    /// Everything else is applied, so startup needs no more memory than the node did when it ran.</summary>
+    public static void CheckStart(NodeId id, RecoveredNode recovered)
+    {
+        RecoveredLog found = recovered.Found;
+        Require.That(
+            found.CommitIndex == found.Base.Index && recovered.Start.Initial.Applied == found.Base,
+            $"{id} starts with entry {recovered.Start.Initial.Applied} applied and a log from {found.Base} on, but only {found.CommitIndex} is "
+                + $"known to be committed");
+        Check(id, "bytes of applied entries at its start",
+            recovered.Start.Initial.Batches.Take(recovered.Start.Initial.Batches.Count - found.Batches.Count).Sum(batch => (long)batch.LengthBytes),
+            RaftOptions.DefaultCatchUpBytes);
+    }
+
+    private static void CheckCore(NodeId id, RaftNode core)
+    {
+        RaftLog log = core.Log;
+
+        // Entries that this node's disk lacks stay in memory, however full the window is.
+        bool mustKeep = log.Count > 0 && log[0].LastIndex > core.DurableIndex;
+        Check(id, "bytes of applied entries that are kept", mustKeep ? 0 : log.AppliedBytes, core.Options.CatchUpBytes);
+        Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.MaxPendingReads);
+
+        // The leader refuses proposals based on this number, so it must return to zero together with the entries it counts. Entries that the leader starts
+        // with, its first entry and configurations are always accepted.
+        bool isAllApplied = log.AppliedIndex == log.Last.Index;
+        Require.That((log.UnappliedBytes == 0) == isAllApplied && log.UnappliedBytes >= 0,
+            $"{id} has applied {log.AppliedIndex} of a log up to {log.Last} and counts {log.UnappliedBytes} bytes unapplied");
+        if (core.Role == RaftRole.Leader)
+        {
+            Check(id, "bytes not applied", log.UnappliedBytes, core.Options.MaxUnappliedBytes + EntryBatch.MaxLengthBytes);
+        }
+    }
+
+    private static void CheckWindow(NodeId id, Progress follower, RaftOptions options)
+    {
+        InflightWindow window = follower.Inflight;
+        bool isWithin = window.InTransit <= options.MaxInflightMessages && window.Bytes >= 0 && (window.Bytes <= options.MaxInflightBytes || window.Count == 1);
+        Require.That(
+            isWithin && (window.Count == 0) == (window.Bytes == 0) && (window.Count == 0 || follower.State == ProgressState.Replicate),
+            $"{id} has {window.Count} messages of {window.Bytes} bytes in flight to {follower.Id}, {window.InTransit} of them perhaps on the way, in state "
+                + $"{follower.State}; the limits are {options.MaxInflightMessages} and {options.MaxInflightBytes}");
+    }
+
+    // Between two passes, every accepted caller waits in exactly one place.
+    private static void CheckInput(NodeId id, InputLoad input, LoopLoad pump, NodeOptions options)
+    {
+        Check(id, "waiting callers", input.Waiters, options.MaxWaiters);
+        Check(id, "held bytes of commands", input.HeldBytes, options.MaxInputBytes);
+        Check(id, "bytes of waiting frames", input.FrameBytes, InputQueue.MaxFrameBytes);
+        Check(id, "waiting questions", input.ControlRequests, InputQueue.MaxControlRequests);
+        Require.That(input.Waiters == pump.Writes + pump.Reads,
+            $"{id} counts {input.Waiters} waiting callers, but holds {pump.Writes} writes and {pump.Reads} reads");
+        Require.That(pump.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
+    }
+
+    private static void CheckLoop(NodeId id, LoopLoad pump)
+    {
+        Check(id, "groups of confirmed reads", pump.ConfirmedGroups, ReadPath.MaxConfirmedGroups);
+        Check(id, "questions to other members", pump.PendingRpcs, PeerRpc.MaxPending);
+        Check(id, "senders of forwarded writes", pump.ForwardSenders, ForwardDeduplicator.MaxSenders);
+        Check(id, "bytes waiting to be logged", pump.LogBytes, MaxLogBytes);
+        Check(id, "messages waiting for the disk", pump.HeldMessages, HeldMessages.MaxCount);
+    }
+
+    private static void Check(NodeId id, string what, long count, long most)
+    {
+        if (count < 0 || count > most)
+        {
+            throw new SimulationFailureException($"{id} has {count} {what}, but the limit is {most}");
+        }
+    }
+}

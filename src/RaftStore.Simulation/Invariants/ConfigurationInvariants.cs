@@ -1,0 +1,343 @@
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Rules about the membership, one sentence each.</summary>
+internal sealed class ConfigurationInvariants
+{
+    private readonly World _world;
+    private readonly ClusterInvariants _invariants;
+    private readonly SortedList<long, Configuration> _committed = [];
+    private readonly Dictionary<NodeId, string> _names = [];
+    private readonly Dictionary<NodeId, Seen> _seen = [];
+    private readonly SortedSet<string> _neverAdded = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _told = new(StringComparer.Ordinal);
+    private long _committedTerm;
+
+    public ConfigurationInvariants(World world, ClusterInvariants invariants)
+    {
+        _world = world;
+        _invariants = invariants;
+    }
+
+    /// <summary>Called when the cluster has formed.</summary>
+    public void Bootstrapped() => Commit(0, _world.InitialMembers);
+
+    /// <summary>The newest configuration that any node knows to be committed, and its entry.</summary>
+    public (long Index, Configuration Configuration) Committed { get; private set; }
+
+    /// <summary>The configuration last seen in force on that member's machine, whether it is running or not.</summary>
+    public (long Index, Configuration Configuration)? LastOf(NodeId id) => _seen.TryGetValue(id, out Seen? seen) ? (seen.Index, seen.Configuration) : null;
+
+    /// <summary>Called when a batch with a configuration is committed, in that term at the latest.</summary>
+    public void Commit(EntryBatch batch, long term)
+    {
+        foreach (Entry entry in batch)
+        {
+            Configuration? configuration = ConfigurationCodec.TryDecode(entry.Payload);
+            Require.That(configuration is not null, $"entry {entry.Id} is committed as a configuration, but is not one");
+            Commit(entry.Id.Index, configuration!);
+            _committedTerm = term;
+        }
+    }
+
+    /// <summary>Called when a process has started.</summary>
+    public void Started(SimulatedMachine machine)
+    {
+        _seen.Remove(machine.Id);
+        CheckApplied(machine.Id, machine);
+        _seen[machine.Id] = Look(machine);
+    }
+
+    /// <summary>Called when a pump has run.</summary>
+    public void AfterIteration(SimulatedMachine machine)
+    {
+        RaftNode core = machine.Replica!.Core;
+        Seen before = _seen[machine.Id];
+        bool isSame = before.Role == core.Role && before.Term == core.Term && before.Commit == core.CommitIndex && before.Index == core.ConfigurationIndex
+            && before.AppliedIndex == core.AppliedIndex && ReferenceEquals(before.Applied, core.AppliedConfiguration);
+        if (isSame)
+        {
+            return;
+        }
+
+        Seen now = Look(machine);
+        _seen[machine.Id] = now;
+        if (now.Role == RaftRole.Leader)
+        {
+            CheckLeader(machine, before, now);
+        }
+
+        NoteCoverage(machine.Id, before, now);
+        if (!ReferenceEquals(now.Applied, before.Applied) || !ReferenceEquals(At(now.AppliedIndex), At(before.AppliedIndex)))
+        {
+            CheckApplied(machine.Id, machine);
+        }
+    }
+
+    /// <summary>A new leader has the votes of a majority of the voters it knows, and of both sets if they are joint. A member whose removal is committed is
+    /// never elected.</summary>
+    /// <param name="hasVoted">Whether a voter gave the leader its vote in the leader's term.</param>
+    public void BecameLeader(SimulatedMachine machine, Func<NodeId, bool> hasVoted)
+    {
+        RaftNode core = machine.Replica!.Core;
+        _invariants.Coverage.Hit("learner led until a voter could", core.Configuration.IsLearner(machine.Id) ? 1 : 0);
+        bool isRemoved = core.Term > _committedTerm && Committed.Configuration.WasRemoved(machine.Id);
+        Require.That(!isRemoved, $"{machine.Id} leads term {core.Term}, although entry {Committed.Index}, which removed it, is committed");
+        CheckMajorities(core.Configuration, id => id == machine.Id || hasVoted(id),
+            () => $"{machine.Id} leads term {core.Term} without the votes of a majority");
+    }
+
+    /// <summary>The reported result of a change is true: a completed change is committed, and a refused one never takes effect.</summary>
+    public void Told(MembershipChange change, AdminOutcome outcome)
+    {
+        Configuration now = Committed.Configuration;
+        bool isGone = now.WasRemoved(outcome.Member);
+        switch (change)
+        {
+            case AddLearner add when outcome.Result == AdminResult.Done:
+                Require.That(isGone || now.Find(outcome.Member)?.Name == add.Name,
+                    $"{add.Name} was reported added as member {outcome.Member}, but {Describe(now)} is committed");
+                break;
+            case AddLearner { Instance: 0 } add when outcome.Result is not (AdminResult.Done or AdminResult.Unknown):
+                _neverAdded.Add(add.Name);
+                break;
+            case RemoveMember when outcome.Result == AdminResult.Done:
+                Require.That(isGone, $"{outcome.Member} was reported removed, but {Describe(now)} is committed");
+                break;
+            case PromoteLearner when outcome.Result == AdminResult.Done:
+                Require.That(isGone || now.IsVoter(outcome.Member), $"{outcome.Member} was reported promoted, but {Describe(now)} is committed");
+                break;
+        }
+    }
+
+    /// <summary>A snapshot contains the members as of its last entry.</summary>
+    public void CheckSnapshot(NodeId holder, SnapshotMetadata snapshot)
+    {
+        Require.That(
+            IsOf(snapshot.LastIncluded.Index, snapshot.Configuration, holder),
+            $"{holder} has a snapshot of entry {snapshot.LastIncluded} with {Describe(snapshot.Configuration)}, but "
+                + $"{Describe(At(snapshot.LastIncluded.Index))} was in force");
+    }
+
+    /// <summary>True if the snapshot that a machine has just installed brought members that it did not know.</summary>
+    public bool HasNewMembers(SimulatedMachine machine)
+        => _seen.TryGetValue(machine.Id, out Seen? before) && !AreEqual(before.Applied, machine.Replica!.Core.AppliedConfiguration);
+
+    /// <summary>True if the members in a machine's new snapshot had reached the machine in an earlier snapshot.</summary>
+    public bool IsOfSecondGeneration(SimulatedMachine machine)
+        => machine.Replica!.Core is var core && core.ConfigurationIndex > 0 && core.ConfigurationIndex <= core.AppliedIndex
+            && !_committed.ContainsKey(core.ConfigurationIndex);
+
+    public static string Describe(Configuration configuration)
+        => $"voters {string.Join(',', configuration.VoterIds)}{(configuration.IsJoint ? $" and {string.Join(',', configuration.OutgoingIds)}" : "")}, "
+            + $"{(configuration.Learners.IsEmpty ? "no learners" : $"learners {string.Join(',', configuration.Learners.Select(learner => learner.Id))}")}, "
+            + $"next id {configuration.NextId}";
+
+    private static Seen Look(SimulatedMachine machine)
+    {
+        RaftNode core = machine.Replica!.Core;
+        return new Seen(core.Role, core.Term, core.CommitIndex, core.ConfigurationIndex, core.Configuration, core.AppliedIndex, core.AppliedConfiguration);
+    }
+
+    private void Commit(long index, Configuration configuration)
+    {
+        if (!_committed.TryAdd(index, configuration))
+        {
+            return;
+        }
+
+        foreach (Member member in configuration.Members)
+        {
+            // Ids are never reused: a committed id always stands for the same name.
+            string first = _names.GetValueOrDefault(member.Id, member.Name);
+            Require.That(first == member.Name, $"entry {index} gives the id {member.Id} to {member.Name}, although it belonged to {first}");
+            _names[member.Id] = member.Name;
+            Require.That(!_neverAdded.Contains(member.Name),
+                $"entry {index} adds {member.Name}, although the caller was told that it was not added");
+            bool isVoter = configuration.IsVoter(member.Id) && index > 0;
+            Require.That(!isVoter || _world.Machine(member.Id) is not null || _world.InitialMembers.IsVoter(member.Id),
+                $"entry {index} makes {member.Id} a voter, although it was never started");
+        }
+
+        if (index > Committed.Index || index == 0)
+        {
+            Configuration before = Committed.Configuration ?? configuration;
+            Committed = (index, configuration);
+            NoteCommitted(before, configuration);
+        }
+    }
+
+    private void NoteCommitted(Configuration before, Configuration now)
+    {
+        _invariants.Coverage.Hit("learner promoted", now.Voters.Count(voter => before.IsLearner(voter.Id)));
+        if (before.IsJoint && !now.IsJoint)
+        {
+            _invariants.Coverage.Hit("joint configuration left");
+            bool isReplacement = before.VoterIds.Any(id => !before.OutgoingIds.Contains(id)) && before.OutgoingIds.Any(id => !before.KeepsVote(id));
+            _invariants.Coverage.Hit("replacement finished", isReplacement ? 1 : 0);
+        }
+    }
+
+    // What a leader may do with the membership between two checks.
+    private void CheckLeader(SimulatedMachine machine, Seen before, Seen now)
+    {
+        NodeId id = machine.Id;
+        RaftNode core = machine.Replica!.Core;
+        bool mayLead = now.Configuration.IsVoter(id) || now.Index > now.Commit || core.Log.TermAt(now.Commit) != now.Term;
+        Require.That(mayLead,
+            $"{id} leads term {now.Term} without a vote, although entry {now.Commit} of that term is committed, as are the members of entry {now.Index}");
+        if (before.Role != RaftRole.Leader || before.Term != now.Term)
+        {
+            return;
+        }
+
+        if (now.Commit > before.Commit)
+        {
+            // A leader counts acknowledgements before it appends, so it counted by its previous configuration.
+            EntryId last = new(now.Commit, now.Term);
+            CheckMajorities(before.Configuration, voter => IsDurableOn(voter, last), () => $"{id} commits {last} without a majority that holds it durably");
+        }
+
+        if (now.Index > before.Index)
+        {
+            Require.That(core.Log.TermAt(now.Commit) == now.Term,
+                $"{id} appends the configuration of entry {now.Index} with {now.Commit} committed, which is not of its term {now.Term}");
+            Require.That(before.Index <= now.Commit,
+                $"{id} appends the configuration of entry {now.Index} while that of entry {before.Index} is not committed");
+            CheckStep(id, now.Index, before.Configuration, now.Configuration);
+        }
+    }
+
+    // Every change of voters is joint, ids only grow, and any two quorums of successive configurations share a member.
+    private static void CheckStep(NodeId id, long index, Configuration before, Configuration now)
+    {
+        bool isStep = before.IsJoint
+            ? !now.IsJoint && now.VoterIds.SequenceEqual(before.VoterIds)
+            : now.IsJoint ? now.OutgoingIds.SequenceEqual(before.VoterIds) : now.VoterIds.SequenceEqual(before.VoterIds);
+        Require.That(isStep, $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}, which is not a step of joint consensus");
+        Require.That(now.NextId >= before.NextId, $"entry {index} at {id} lowers the next id from {before.NextId} to {now.NextId}");
+        foreach (Member member in now.Members)
+        {
+            Require.That(before.IsMember(member.Id) || member.Id >= before.NextId,
+                $"{id} reuses the id {member.Id} in entry {index}, although the next one is {before.NextId}");
+        }
+
+        Require.That(DoQuorumsMeet(before, now),
+            $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}: each can decide without the other");
+    }
+
+    // Brute force: for every set of voters that can decide under one configuration, the remaining voters must be too few to decide under the other.
+    private static bool DoQuorumsMeet(Configuration one, Configuration other)
+    {
+        NodeId[] all = [.. one.AllVoterIds.Union(other.AllVoterIds)];
+        for (int chosen = 0; chosen < 1 << all.Length; chosen++)
+        {
+            bool IsChosen(NodeId id) => (chosen & (1 << Array.IndexOf(all, id))) != 0;
+            if (Decides(one, IsChosen) && Decides(other, id => !IsChosen(id)))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Whether the nodes that agree are a majority of the voters, and of both sets if the configuration is joint.</summary>
+    public static bool Decides(Configuration configuration, Func<NodeId, bool> agrees)
+        => IsMajority(configuration.VoterIds, agrees) && (!configuration.IsJoint || IsMajority(configuration.OutgoingIds, agrees));
+
+    // It stops asking once there are enough, because some answers are read from a disk.
+    private static bool IsMajority(IReadOnlyCollection<NodeId> voters, Func<NodeId, bool> agrees)
+    {
+        int missing = (voters.Count / 2) + 1;
+        foreach (NodeId voter in voters)
+        {
+            missing -= agrees(voter) ? 1 : 0;
+            if (missing == 0)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static void CheckMajorities(Configuration configuration, Func<NodeId, bool> agrees, Func<string> broken)
+        => Require.That(Decides(configuration, agrees),
+            $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
+
+    // A machine that is down or has lost its disk cannot be asked. Its platter shows whether it had the entry, if it can be read.
+    private bool IsDurableOn(NodeId id, EntryId entry)
+    {
+        SimulatedMachine? machine = _world.Machine(id);
+        if (machine is null)
+        {
+            return false;
+        }
+
+        if (machine.Replica is not { } replica)
+        {
+            return machine.IsWiped || machine.IsDamaged || _invariants.IsEntryDurable(machine, entry.Index);
+        }
+
+        long term = replica.Core.Log.TermAt(entry.Index);
+        return replica.Core.DurableIndex >= entry.Index && (term == entry.Term || entry.Index < replica.Core.Log.Base.Index);
+    }
+
+    // All nodes agree on committed configurations: a node has applied the one that was committed at that index.
+    private void CheckApplied(NodeId id, SimulatedMachine machine)
+    {
+        RaftNode core = machine.Replica!.Core;
+        Require.That(
+            IsOf(core.AppliedIndex, core.AppliedConfiguration, id),
+            $"{id} has {Describe(core.AppliedConfiguration)} at index {core.AppliedIndex}, but {Describe(At(core.AppliedIndex))} was committed");
+    }
+
+    private Configuration At(long index)
+    {
+        // Starts with the newest, which is nearly always the right one.
+        int place = _committed.Count - 1;
+        while (place >= 0 && _committed.GetKeyAtIndex(place) > index)
+        {
+            place--;
+        }
+
+        return place < 0 ? _world.InitialMembers : _committed.GetValueAtIndex(place);
+    }
+
+    // A node that joined knows the members it was told then, until it has applied an entry with others.
+    private bool IsOf(long index, Configuration configuration, NodeId holder)
+    {
+        Configuration told = _world.Machine(holder)!.Identity!.InitialMembers;
+        return AreEqual(configuration, At(index)) || (AreEqual(configuration, told) && _committed.Any(one => one.Key > index && AreEqual(one.Value, told)));
+    }
+
+    private static bool AreEqual(Configuration one, Configuration other)
+        => ReferenceEquals(one, other) || ConfigurationCodec.Encode(one).AsSpan().SequenceEqual(ConfigurationCodec.Encode(other));
+
+    private void NoteCoverage(NodeId id, Seen before, Seen now)
+    {
+        _invariants.Coverage.Hit("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
+        _invariants.Coverage.Hit("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
+        _invariants.Coverage.Hit("leader removed itself", before.Role == RaftRole.Leader && now.Role != RaftRole.Leader && now.Configuration.WasRemoved(id) ? 1 : 0);
+        if (now.Index < before.Index)
+        {
+            _world.Trace.Print($"{id} drops the members of entry {before.Index} and returns to those of entry {now.Index}");
+        }
+        else if (!ReferenceEquals(now.Configuration, before.Configuration) && _told.Add($"{now.Index} {Describe(now.Configuration)}"))
+        {
+            _world.Trace.Print($"entry {now.Index} changes the members, first on {id}: {Describe(now.Configuration)}");
+        }
+    }
+
+    private sealed record Seen(RaftRole Role, long Term, long Commit, long Index, Configuration Configuration, long AppliedIndex, Configuration Applied);
+}

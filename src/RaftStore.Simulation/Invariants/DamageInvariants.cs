@@ -1,0 +1,103 @@
+using RaftStore.Node.Recovery;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Checks how startup reacts to a single disk fault: it refuses and names the file, or it finds everything that was there. It never takes part with
+/// a shortened log, a different vote or a different state. Tested on copies of disks in use, as a killed process would leave them.</summary>
+internal sealed class DamageInvariants
+{
+    private const long MaxEveryUs = 8_000_000;
+
+    private readonly World _world;
+    private readonly RandomStream _random;
+
+    public DamageInvariants(World world)
+    {
+        _world = world;
+        _random = new RandomStream(world.Seed, "damage");
+    }
+
+    public void Start() => _world.Events.After(_random.Between(1, MaxEveryUs), () =>
+    {
+        if (_world.IsHealed)
+        {
+            return;
+        }
+
+        if (_world.DrawRunning(_random) is { IsDamaged: false } machine)
+        {
+            Try(machine);
+        }
+
+        Start();
+    });
+
+    private void Try(SimulatedMachine machine)
+    {
+        SimulatedDisk harmed = machine.Disk.CopyAsSeen();
+        if (Damage.Inflict(harmed, _random) is not { } damage)
+        {
+            return;
+        }
+
+        Found whole = Recover(machine.Disk.CopyAsSeen());
+        Found found;
+        try
+        {
+            found = Recover(harmed);
+        }
+        catch (DataDirectoryException refusal)
+        {
+            bool isNamed = refusal.Path.StartsWith(SimulatedMachine.DataPath, StringComparison.Ordinal);
+            Require.That(isNamed && refusal.Message.Contains(refusal.Path, StringComparison.Ordinal),
+                $"{damage} is refused without naming a file: {refusal.Message}");
+            _world.Coverage.Hit($"damaged {damage.Region} refused");
+            return;
+        }
+
+        string which = $"{damage} on a copy of the disk of {machine.Id}";
+        Require.That(found.Start.HardState == whole.Start.HardState,
+            $"{which}: startup finds {found.Start.HardState}, not {whole.Start.HardState}");
+
+        // A tail that nobody was told of may be lost in part, together with some of the commit indexes in it.
+        bool isSameState = found.StateHash == whole.StateHash || found.Start.Applied.Index < whole.Start.Applied.Index;
+        Require.That(
+            found.Start.Base == whole.Start.Base && isSameState,
+                $"{which}: startup begins after {found.Start.Base} with state {found.StateHash}, not after {whole.Start.Base} with {whole.StateHash}");
+        long durable = machine.Replica!.Core.DurableIndex;
+        Require.That(found.LastIndex >= durable,
+            $"{which}: startup finds the log up to {found.LastIndex}, although {durable} was known to be durable");
+        for (int place = 0; place < found.Start.Batches.Count; place++)
+        {
+            // Byte by byte, because a record may have the right checksum and still be damaged elsewhere.
+            EntryBatch batch = found.Start.Batches[place];
+            bool isSame = batch.Bytes.Span.SequenceEqual(whole.Start.Batches[place].Bytes.Span);
+            Require.That(isSame, $"{which}: startup finds {batch} in place of {whole.Start.Batches[place]}");
+        }
+
+        _world.Coverage.Hit($"damaged {damage.Region} repaired or harmless");
+    }
+
+    private static Found Recover(SimulatedDisk disk)
+    {
+        using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+        NodeIdentity identity = directory.Identity ?? throw new SimulationFailureException("a damaged directory is accepted as an empty one");
+        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, SimulatedMachine.Wal, nowMs: 0, () => 0);
+        using WriteAheadLog log = recovered.Log;
+        return new Found(recovered.Start.Initial, recovered.Start.Store.Current.Hash);
+    }
+
+    private sealed record Found(RaftInitialState Start, string StateHash)
+    {
+        public long LastIndex => Start.Batches.Count == 0 ? Start.Base.Index : Start.Batches[^1].LastIndex;
+    }
+}

@@ -1,0 +1,172 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Rules about the platters. They are read with the product's own recovery, from a copy of each disk as it would be after a power cut that loses
+/// everything unsynced.</summary>
+internal sealed class DurabilityInvariants
+{
+    /// <summary>Reading a platter costs far more than a step, so only one entry in this many is checked.</summary>
+    private const int CheckedOneIn = 8;
+
+    private readonly World _world;
+    private readonly ConfigurationInvariants _configurations;
+    private readonly RandomStream _random;
+    private readonly Dictionary<int, DurableStateReader> _readers = [];
+    private readonly Dictionary<int, (long Version, long LastIndex)> _ends = [];
+    private readonly SortedSet<(long Revision, long Index)> _states = [(1, 0)];
+
+    public DurabilityInvariants(World world, ConfigurationInvariants configurations)
+    {
+        _world = world;
+        _configurations = configurations;
+        _random = new RandomStream(world.Seed, "platters");
+    }
+
+    /// <summary>Records that a machine shows this revision at this applied index.</summary>
+    public void Shows(long revision, long index) => _states.Add((revision, index));
+
+    /// <summary>I7: every acknowledged write is on a quorum of platters, not just in memory.</summary>
+    public void Acknowledged(long revision)
+    {
+        if (!_random.OneIn(CheckedOneIn))
+        {
+            return;
+        }
+
+        // The entry comes after every index at which some machine was still at an older revision.
+        CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
+    }
+
+    /// <summary>A machine has applied an entry that its own disk lacks: then a quorum of the others has it, or a power cut could take back what readers
+    /// saw.</summary>
+    public void AppliedEarly(NodeId id, long index)
+    {
+        if (_random.OneIn(CheckedOneIn))
+        {
+            CheckQuorum(index, $"{id} applied entry {index}");
+        }
+    }
+
+    private void CheckQuorum(long index, string what)
+    {
+        Dictionary<NodeId, bool> holders = [];
+        bool Holds(NodeId id)
+        {
+            if (!holders.TryGetValue(id, out bool holds))
+            {
+                holders[id] = holds = _world.Machine(id) is { } machine && (machine.IsWiped || machine.IsDamaged || IsEntryDurable(machine, index));
+            }
+
+            return holds;
+        }
+
+        // A configuration takes effect with its entry, so the leader may have counted by one that is not committed yet.
+        (long committedIndex, Configuration committed) = _configurations.Committed;
+        bool isSafe = ConfigurationInvariants.Decides(committed, Holds) || _world.Machines.Any(machine => !machine.Id.IsNone
+            && _configurations.LastOf(machine.Id) is (long last, { } configuration) && last > committedIndex
+                && ConfigurationInvariants.Decides(configuration, Holds));
+        Require.That(isSafe,
+            $"{what}, but out of {ConfigurationInvariants.Describe(committed)} only the platters of "
+            + $"{string.Join(',', holders.Where(one => one.Value).Select(one => one.Key))} hold entry {index}");
+    }
+
+    /// <summary>A process that starts has everything on its platter, and the platter has no errors.</summary>
+    public void Started(SimulatedMachine machine)
+    {
+        if (machine.IsDamaged)
+        {
+            // The allowed state was checked when the disk was damaged.
+            return;
+        }
+
+        RecoveredLog onDisk = Inspect(machine);
+        RaftNode core = machine.Replica!.Core;
+        EntryId last = LastOf(onDisk);
+        Require.That(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its platter's ends in {last}");
+    }
+
+    /// <summary>A machine has taken a snapshot: checks the members in it.</summary>
+    public void CheckSnapshot(SimulatedMachine machine)
+    {
+        if (SnapshotStore.OpenReadOnly(machine.Disk, machine.SnapshotPath, _world.Cluster).Latest is { } latest)
+        {
+            _configurations.CheckSnapshot(machine.Id, latest.Metadata);
+        }
+    }
+
+    /// <summary>Reads a platter.</summary>
+    public RecoveredLog Inspect(SimulatedMachine machine)
+    {
+        SimulatedDisk copy = machine.Disk.CopyDurable();
+        try
+        {
+            using DataDirectory directory = DataDirectory.Open(copy, SimulatedMachine.DataPath);
+            SnapshotStore snapshots = SnapshotStore.Open(copy, directory.SnapshotPath, _world.Cluster);
+            if (snapshots.Latest is { } latest)
+            {
+                _configurations.CheckSnapshot(machine.Id, latest.Metadata);
+            }
+
+            EntryId snapshot = snapshots.Latest?.Metadata.LastIncluded ?? EntryId.Zero;
+            using WriteAheadLog log = WriteAheadLog.Open(copy, directory.WalPath, _world.Cluster, SimulatedMachine.Wal, snapshot, out RecoveredLog recovered);
+            return recovered;
+        }
+        catch (DataDirectoryException exception)
+        {
+            throw new SimulationFailureException($"the platter of {machine.Id} cannot be read, although nothing damaged it: {exception.Message}", exception);
+        }
+    }
+
+    /// <summary>Whether a node that starts from that platter would find the entry. The last read is valid until the platter changes.</summary>
+    public bool IsEntryDurable(SimulatedMachine machine, long index)
+    {
+        long version = machine.Disk.DurableVersion;
+        if (!_ends.TryGetValue(machine.Number, out (long Version, long LastIndex) end) || end.Version != version)
+        {
+            _ends[machine.Number] = end = (version, Read(machine).Last.Index);
+        }
+
+        return end.LastIndex >= index;
+    }
+
+    /// <summary>The term of the entry that a node would find at an index when it starts from that platter; -1 for none. Entries covered by the snapshot have
+    /// the snapshot's term.</summary>
+    public long DurableTermAt(SimulatedMachine machine, long index) => Read(machine).TermAt(index);
+
+    /// <summary>The term and the vote that a node would find when it starts from that platter.</summary>
+    public HardState DurableHardState(SimulatedMachine machine) => Read(machine).HardState;
+
+    private static EntryId LastOf(RecoveredLog log) => log.Batches.Count == 0 ? log.Base : log.Batches[^1].Last;
+
+    // The scan at startup, without the writes that follow it. It runs every few acknowledgements, so it must cost far less than a startup.
+    private LogEndReader Read(SimulatedMachine machine)
+    {
+        if (!_readers.TryGetValue(machine.Number, out DurableStateReader? reader))
+        {
+            _readers.Add(machine.Number, reader = new DurableStateReader(_world.Cluster));
+        }
+
+        try
+        {
+            reader.Look(machine.Disk);
+            Require.That(machine.Disk.Durable.FileExists($"{SimulatedMachine.DataPath}/identity.json"),
+                $"the platter of {machine.Id} does not name its node");
+            return reader.Log;
+        }
+        catch (DataDirectoryException exception)
+        {
+            throw new SimulationFailureException($"the platter of {machine.Id} cannot be read, although nothing damaged it: {exception.Message}", exception);
+        }
+    }
+}

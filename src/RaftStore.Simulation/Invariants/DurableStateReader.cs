@@ -1,0 +1,66 @@
+using RaftStore.Raft;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Repeatedly reads a machine's platter with the product's own recovery. It skips the parts that an earlier read has checked, as long as the platter
+/// holds the same bytes there. Each read compares them with the previous one, so changes that the product did not make are noticed anywhere.</summary>
+internal sealed class DurableStateReader
+{
+    private const string WalPath = $"{SimulatedMachine.DataPath}/wal";
+    private const string SnapshotPath = $"{SimulatedMachine.DataPath}/snapshots";
+
+    private readonly ClusterId _cluster;
+    private readonly LogEndReader _log;
+    private Dictionary<string, DurableImage> _images = new(StringComparer.Ordinal);
+    private IReadOnlyList<string> _snapshots = [];
+    private SnapshotFile? _latest;
+    private bool _hasLooked;
+
+    public DurableStateReader(ClusterId cluster)
+    {
+        _cluster = cluster;
+        _log = new LogEndReader(WalPath, cluster);
+    }
+
+    /// <summary>The log at the last read.</summary>
+    public LogEndReader Log => _log;
+
+    /// <summary>Reads the platter.</summary>
+    /// <exception cref="DataDirectoryException">A node would not start from it. The next read starts from scratch.</exception>
+    public void Look(SimulatedDisk disk)
+    {
+        DurableView durable = disk.Durable;
+        bool hadLooked = _hasLooked;
+        _hasLooked = false;
+        IReadOnlyList<string> snapshots = durable.ListFiles(SnapshotPath);
+        if (!hadLooked || !snapshots.SequenceEqual(_snapshots) || !snapshots.All(name => IsUnchanged(durable, $"{SnapshotPath}/{name}", long.MaxValue)))
+        {
+            _latest = SnapshotStore.OpenReadOnly(durable, SnapshotPath, _cluster).Latest;
+            _snapshots = snapshots;
+        }
+
+        _log.Read(durable, _latest?.Metadata.LastIncluded ?? EntryId.Zero, (path, bytes) => hadLooked && IsUnchanged(durable, path, bytes));
+        Remember(durable);
+        _hasLooked = true;
+    }
+
+    private bool IsUnchanged(DurableView durable, string path, long bytes) => _images.TryGetValue(path, out DurableImage image)
+        && durable.IsUnchanged(path, image, bytes);
+
+    private void Remember(DurableView durable)
+    {
+        Dictionary<string, DurableImage> images = new(StringComparer.Ordinal);
+        foreach (string path in durable.ListFiles(WalPath).Select(name => $"{WalPath}/{name}").Concat(_snapshots.Select(name => $"{SnapshotPath}/{name}")))
+        {
+            images.Add(path, _images.TryGetValue(path, out DurableImage image) && durable.IsUnchanged(path, image, long.MaxValue)
+                ? image : durable.ImageOf(path)!.Value);
+        }
+
+        _images = images;
+    }
+}

@@ -1,0 +1,189 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Rules about the logs in memory.</summary>
+internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationInvariants configurations, ModelInvariants model)
+{
+    private readonly Dictionary<(long FirstIndex, long Term), Known> _known = [];
+    private readonly Dictionary<EntryId, EntryBatch> _byEnd = [];
+    private readonly SortedDictionary<long, Committed> _committed = [];
+    private readonly Dictionary<NodeId, Seen> _seen = [];
+
+    public void Look(SimulatedMachine machine, bool everything)
+    {
+        RaftNode core = machine.Replica!.Core;
+        RaftLog log = core.Log;
+        if (!_seen.TryGetValue(machine.Id, out Seen? seen))
+        {
+            _seen.Add(machine.Id, seen = new Seen());
+        }
+
+        NoteTruncation(seen, log, core.DurableIndex);
+        CheckDurable(seen, machine, core);
+        for (int place = everything ? 0 : FirstToLookAt(seen.Looked, log); place < log.Count; place++)
+        {
+            CheckMatching(machine.Id, log[place], place == 0 ? log.Base : log[place - 1].Last);
+        }
+
+        seen.Looked = log.Last;
+
+        // Entries once found committed here stay committed and were already checked. Only a new commit index adds more.
+        EntryId commit = new(core.CommitIndex, log.TermAt(core.CommitIndex));
+        if ((everything || seen.Commit != commit) && CheckCommitted(machine.Id, commit, core.Term))
+        {
+            seen.Commit = commit;
+        }
+    }
+
+    /// <summary>I3: every later leader's log contains a committed entry. A late winner, in an older term than that of the commit, need not have it, because
+    /// nobody follows it any more.</summary>
+    public void BecameLeader(SimulatedMachine machine)
+    {
+        RaftNode core = machine.Replica!.Core;
+        RaftLog log = core.Log;
+        foreach ((long firstIndex, Committed committed) in _committed)
+        {
+            if (firstIndex <= log.Base.Index || committed.Term >= core.Term)
+            {
+                continue;
+            }
+
+            bool isThere = firstIndex <= log.Last.Index && log[log.PositionOf(firstIndex)].Crc == committed.Batch.Crc;
+            Require.That(isThere,
+                $"{machine.Id} leads term {core.Term} without {committed.Batch}, which was committed in term {committed.Term}; its log ends in {log.Last}");
+        }
+    }
+
+    // The previous end of this log, if it is still there, was already checked with everything before it.
+    private static int FirstToLookAt(EntryId looked, RaftLog log)
+    {
+        if (looked == log.Last)
+        {
+            return log.Count;
+        }
+
+        return looked.Index > log.Base.Index && log.HoldsBoundary(looked) ? log.PositionOf(looked.Index) + 1 : 0;
+    }
+
+    // I2: same index and term mean the same batch and the same entry before it; by induction, the same prefix.
+    private void CheckMatching(NodeId id, EntryBatch batch, EntryId before)
+    {
+        Known here = new(batch.LastIndex, batch.Crc, before);
+        if (_known.TryAdd((batch.FirstIndex, batch.Term), here))
+        {
+            _byEnd[batch.Last] = batch;
+        }
+        else
+        {
+            Known there = _known[(batch.FirstIndex, batch.Term)];
+            Require.That(there == here,
+                $"{id} holds {batch} with checksum {batch.Crc:x8} after {before}, but elsewhere it ended in {there.LastIndex} with checksum "
+                + $"{there.Crc:x8} after {there.Before}");
+        }
+    }
+
+    // I8, with I2: an entry committed at an index is committed there permanently, on every node. This walks back from the commit index, batch by batch, to
+    // entries already known to be committed, since this node may no longer have some in memory. False if no node has an entry that ends there.
+    private bool CheckCommitted(NodeId id, EntryId end, long term)
+    {
+        bool isKnown = _byEnd.ContainsKey(end);
+        List<EntryBatch> news = [];
+        while (_byEnd.TryGetValue(end, out EntryBatch? batch))
+        {
+            if (_committed.TryGetValue(batch.FirstIndex, out Committed? first))
+            {
+                Require.That(first.Batch.Crc == batch.Crc, $"{id} commits {batch}, but {first.Batch} was committed there");
+                break;
+            }
+
+            _committed.Add(batch.FirstIndex, new Committed(batch, term));
+            news.Add(batch);
+            end = _known[(batch.FirstIndex, batch.Term)].Before;
+        }
+
+        for (int place = news.Count - 1; place >= 0; place--)
+        {
+            model.Commit(news[place]);
+            if (news[place].Kind == EntryKind.Configuration)
+            {
+                configurations.Commit(news[place], term);
+            }
+        }
+
+        return isKnown;
+    }
+
+    // I9 in its hardest case: entries were replaced while they were still being written. What now counts as durable must be the new entries on the platter,
+    // not the ones they replaced.
+    private void CheckDurable(Seen seen, SimulatedMachine machine, RaftNode core)
+    {
+        if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)
+        {
+            return;
+        }
+
+        EntryId durable = new(core.DurableIndex, core.Log.TermAt(core.DurableIndex));
+        if (durable == seen.Durable)
+        {
+            return;
+        }
+
+        // Entries covered by a snapshot have its term there, which is never lower. A replaced entry has a lower one.
+        seen.Durable = durable;
+        long onDisk = invariants.DurableTermAt(machine, durable.Index);
+        Require.That(onDisk >= durable.Term,
+            $"{machine.Id} considers {durable} durable, but its platter holds {(onPlatter < 0 ? "nothing" : $"term {onDisk}")}");
+        if (durable == core.LastEntry)
+        {
+            seen.IsTruncatedWhileWriting = false;
+        }
+    }
+
+    private void NoteTruncation(Seen seen, RaftLog log, long durableIndex)
+    {
+        EntryId end = seen.End;
+        if (end == log.Last)
+        {
+            return;
+        }
+
+        if (end.Index > log.Base.Index && log.TermAt(end.Index) != end.Term)
+        {
+            invariants.Coverage.Hit("conflict truncated");
+            if (durableIndex < log.Last.Index)
+            {
+                seen.IsTruncatedWhileWriting = true;
+            }
+        }
+
+        seen.End = log.Last;
+    }
+
+    /// <summary>What was seen of a member's log.</summary>
+    private sealed class Seen
+    {
+        /// <summary>Where the log ended.</summary>
+        public EntryId End { get; set; }
+
+        /// <summary>How far it was compared with the others.</summary>
+        public EntryId Looked { get; set; }
+
+        /// <summary>Its commit index.</summary>
+        public EntryId Commit { get; set; }
+
+        /// <summary>The durable index that was last compared with the platter.</summary>
+        public EntryId Durable { get; set; }
+
+        /// <summary>True from when entries were replaced before they were durable, until the last one is.</summary>
+        public bool IsTruncatedWhileWriting { get; set; }
+    }
+
+    private sealed record Committed(EntryBatch Batch, long Term);
+
+    private readonly record struct Known(long LastIndex, uint Crc, EntryId Before);
+}

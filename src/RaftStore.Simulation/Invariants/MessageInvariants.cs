@@ -1,0 +1,118 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Rules about messages: no second vote in a term, and nothing that is not durable.</summary>
+internal sealed class MessageInvariants(ClusterInvariants invariants)
+{
+    private readonly Dictionary<(NodeId Voter, long Term), NodeId> _votes = [];
+    private readonly Dictionary<NodeId, long> _termSpoken = [];
+
+    public void Sent(SimulatedMachine sender, Message message)
+    {
+        switch (message)
+        {
+            case VoteRequest request:
+                // A candidate asks only once its own vote is durable.
+                Voted(sender, request.Term, sender.Id);
+                Spoke(sender, request.Term);
+                break;
+            case VoteResponse { VoteGranted: true } response:
+                Voted(sender, response.Term, response.To);
+                invariants.Coverage.Hit("vote granted on a full disk", sender.Disk.IsFull ? 1 : 0);
+                Spoke(sender, response.Term);
+                NotForRemoved(sender, response.To);
+                break;
+            case VoteResponse response:
+                NotForRemoved(sender, response.To);
+                Spoke(sender, response.Term);
+                invariants.Coverage.Hit("vote denied");
+                break;
+            case PreVoteResponse { VoteGranted: true } response:
+                NotForRemoved(sender, response.To);
+                break;
+            case PreVoteResponse { VoteGranted: false } response:
+                NotForRemoved(sender, response.To);
+                invariants.Coverage.Hit("pre-vote refused");
+                break;
+            case AppendEntriesResponse { Success: true } response:
+                // I9: no message claims more than is durable.
+                Require.That(response.MatchIndex <= sender.Replica!.Core.DurableIndex,
+                    $"{sender.Id} acknowledges {response.MatchIndex} with {sender.Replica.Core.DurableIndex} durable");
+                Spoke(sender, response.Term);
+                break;
+            case AppendEntriesResponse:
+                invariants.Coverage.Hit("append refused");
+                break;
+            case InstallSnapshot { IsLast: true }:
+                invariants.Coverage.Hit("snapshot sent");
+                break;
+        }
+    }
+
+    /// <summary>I6, across restarts: a process never starts in an older term than one in which it acknowledged something.</summary>
+    public void Started(SimulatedMachine machine)
+    {
+        long term = machine.Replica!.Core.Term;
+        long spoken = _termSpoken.GetValueOrDefault(machine.Id);
+        Require.That(term >= spoken, $"{machine.Id} starts in term {term}, although it voted or acknowledged in term {spoken}");
+        if (!machine.IsDamaged)
+        {
+            StartedWithVote(machine, invariants.DurableHardState(machine));
+        }
+    }
+
+    /// <summary>Whether that voter gave its vote of that term to the candidate.</summary>
+    public bool HasVoted(NodeId voter, long term, NodeId candidate) => _votes.TryGetValue((voter, term), out NodeId votedFor) && votedFor == candidate;
+
+    // A removed server disturbs nobody: a node that knows of the committed removal does not even answer it. An earlier answer may have been held back, so
+    // the voter's applied index decides.
+    private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
+        => Require.That(
+            !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),
+            $"{sender.Id} answers the campaign of {candidate}, although it applied the entry that removed {candidate}");
+
+    // I6, for all durable images: a vote that was sent stays on the disk as long as its term, and a vote on the disk was asked for.
+    private void StartedWithVote(SimulatedMachine machine, HardState found)
+    {
+        if (_votes.TryGetValue((machine.Id, found.Term), out NodeId given))
+        {
+            Require.That(found.VotedFor == given,
+                $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, although it voted for {given}");
+        }
+        else
+        {
+            bool wasAsked = found.VotedFor.IsNone || found.VotedFor == machine.Id || found.VotedFor.Value >= World.FirstForeignId
+                || HasVoted(found.VotedFor, found.Term, found.VotedFor);
+            Require.That(wasAsked, $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, who never asked for it");
+        }
+    }
+
+    // I6: one vote per term, over all messages ever sent, and none is sent before it would survive a power cut.
+    private void Voted(SimulatedMachine machine, long term, NodeId candidate)
+    {
+        NodeId voter = machine.Id;
+        if (!_votes.TryAdd((voter, term), candidate))
+        {
+            NodeId first = _votes[(voter, term)];
+            Require.That(first == candidate, $"{voter} votes for {candidate} in term {term}, after voting for {first}");
+            return;
+        }
+
+        if (machine.IsDamaged)
+        {
+            return;
+        }
+
+        HardState durable = invariants.DurableHardState(machine);
+        Require.That(
+            durable.Term > term || (durable.Term == term && durable.VotedFor == candidate),
+            $"{voter} votes for {candidate} in term {term}, but its platter holds a vote for {durable.VotedFor} in term {durable.Term}");
+    }
+
+    private void Spoke(SimulatedMachine sender, long term) => _termSpoken[sender.Id] = Math.Max(term, _termSpoken.GetValueOrDefault(sender.Id));
+}

@@ -1,0 +1,115 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Simulation.Model;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and answers with it. Equal hashes cannot reveal a mistake that all
+/// nodes make; this can.</summary>
+internal sealed class ModelInvariants(ClusterInvariants invariants)
+{
+    private readonly ModelStore _store = new(invariants.Coverage);
+
+    // By index: the command's checksum, its answer, and up to which revision history may be gone.
+    private readonly List<(uint Crc, ModelResult Answer, long Droppable)> _entries = [default];
+    private readonly List<(SimulatedRequest Request, long After, ModelResult Answer)> _responses = [];
+    private long _droppable;
+
+    /// <summary>The last entry that is known to be committed.</summary>
+    public long Index => _entries.Count - 1;
+
+    public ModelKeys Keys => _store.Keys;
+
+    /// <summary>Gets only the changes of settings, which have no model. It is made during the run, where exceptions of the product are caught.</summary>
+    private KvStore Settings => field ??= new();
+
+    /// <summary>The highest revision that a compaction or the settings allowed a node to drop, as of that entry.</summary>
+    public long DroppableAt(long index) => _entries[(int)index].Droppable;
+
+    /// <summary>Called once for each committed batch, in order.</summary>
+    public void Commit(EntryBatch batch)
+    {
+        Require.That(batch.FirstIndex == Index + 1, $"{batch} is committed, but the model has entries up to {Index}");
+        foreach (Entry entry in batch)
+        {
+            ModelResult response = entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? Apply(entry, batch.ClusterTimeMs) : default;
+            KvLimits limits = Settings.Current.Limits;
+            while (_droppable < Keys.Revision - limits.MinHistoryRevisions && batch.ClusterTimeMs - Keys[_droppable + 1].TimeMs >= limits.HistoryAgeMs)
+            {
+                _droppable++;
+            }
+
+            _entries.Add((Crc32C.Compute(entry.Payload), response, _droppable));
+        }
+    }
+
+    /// <summary>Compares a state with the model if both are at the same entry. The watchers compare the keys.</summary>
+    public void CheckState(NodeId id, KvView view)
+    {
+        if (view.AppliedIndex != Index)
+        {
+            return;
+        }
+
+        Require.That(view.Revision == Keys.Revision, $"{id} is at revision {view.Revision} after entry {Index}, but the model at {Keys.Revision}");
+        LeasesView leases = view.Table<LeasesView>();
+        int count = 0;
+        foreach (KvLease lease in leases.All)
+        {
+            long? endMs = _store.Leases.GetValueOrDefault(lease.Id)?.EndMs;
+            Require.That(leases.EndOf(lease) == endMs, $"{id} ends lease {lease.Id} at {leases.EndOf(lease)} ms, but the model at {endMs ?? 0}");
+            count++;
+        }
+
+        Require.That(count == _store.Leases.Count, $"{id} has {count} leases after entry {Index}, but the model has {_store.Leases.Count}");
+        IEnumerable<(long, long)> claims = view.Table<LocksView>().All(ModelStore.LockName).Select(claim => (claim.Lease, claim.Token));
+        Require.That(claims.SequenceEqual(_store.Claims),
+            $"{id} has the claims [{string.Join(", ", claims)}] after entry {Index}, but the model has [{string.Join(", ", _store.Claims)}]");
+        invariants.Coverage.Hit("state compared with the model");
+    }
+
+    /// <summary>Keeps an answer for <see cref="CheckResponses"/>. If the leader died as it answered, the model may not have the entry yet.</summary>
+    /// <param name="after">What <see cref="Index"/> was when the request was sent.</param>
+    public void Answered(SimulatedRequest request, long after, KvResult result)
+    {
+        KvResult told = CommandLayout.TryRead(request.Command, out RenewLeasesCommand _) ? result.Parts[0] : result;
+        _responses.Add((request, after, new ModelResult(told.Status, told.Revision, told.Version, told.Lease?.Id ?? 0)));
+    }
+
+    /// <summary>Each answer is the model's answer to the same command, in an entry that was committed after the request was sent.</summary>
+    public void CheckResponses()
+    {
+        foreach ((SimulatedRequest request, long after, ModelResult response) in _responses)
+        {
+            uint crc = Crc32C.Compute(request.Command);
+            Require.That(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Answer == response) > 0,
+                $"'{request.Value}', sent after entry {after}, got an answer that the model never gave: {response}");
+        }
+
+        invariants.Coverage.Hit("answer compared with the model", _responses.Count);
+    }
+
+    private ModelResult Apply(Entry entry, long timeMs)
+    {
+        if (CommandLayout.TryRead(entry.Payload, out CompactCommand compact))
+        {
+            _droppable = compact.Revision <= Keys.Revision ? Math.Max(_droppable, compact.Revision) : _droppable;
+            return default;
+        }
+
+        if (CommandLayout.TryRead(entry.Payload, out SettingsCommand _))
+        {
+            Settings.Apply(Settings.Current.AppliedIndex + 1, timeMs, entry.Payload);
+            Settings.Publish();
+            return default;
+        }
+
+        return _store.Apply(entry.Id.Index, timeMs, entry.Payload);
+    }
+}

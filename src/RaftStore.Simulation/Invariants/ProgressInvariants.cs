@@ -1,0 +1,107 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Replication;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>I5, for the numbers that commits depend on: a node's durable index never goes back, and neither does the match index that a leader has for a
+/// member.</summary>
+internal sealed class ProgressInvariants
+{
+    private readonly Dictionary<NodeId, Seen> _seen = [];
+
+    /// <summary>Called when a process has started; its earlier memory is gone.</summary>
+    public void Started(SimulatedMachine machine) => _seen.Remove(machine.Id);
+
+    /// <summary>Called when a pump has run.</summary>
+    public void AfterIteration(SimulatedMachine machine)
+    {
+        RaftNode core = machine.Replica!.Core;
+        if (!_seen.TryGetValue(machine.Id, out Seen? seen))
+        {
+            _seen.Add(machine.Id, seen = new Seen());
+        }
+
+        CheckDurable(machine.Id, seen, core);
+        CheckMatches(machine.Id, seen, core);
+    }
+
+    // Only entries removed from the log stop being durable, and committed entries are never removed.
+    private static void CheckDurable(NodeId id, Seen seen, RaftNode core)
+    {
+        long durable = core.DurableIndex;
+        if (durable < seen.Durable)
+        {
+            Require.That(core.Truncations > seen.Truncations,
+                $"{id} goes back from durable index {seen.Durable} to {durable}, but nothing was removed from its log");
+            Require.That(durable >= Math.Min(seen.Durable, seen.Commit),
+                $"{id} goes back from durable index {seen.Durable} to {durable}, although it knew {seen.Commit} to be committed");
+        }
+
+        (seen.Durable, seen.Commit, seen.Truncations) = (durable, core.CommitIndex, core.Truncations);
+    }
+
+    // A member that left never returns under its id, so a member seen in two steps of a term has stayed.
+    private static void CheckMatches(NodeId id, Seen seen, RaftNode core)
+    {
+        ReadOnlySpan<Progress> followers = core.Followers;
+        bool isSameTerm = seen.Term == core.Term;
+        bool isSameList = isSameTerm && followers.Length == seen.Matches.Length;
+        for (int place = 0; place < followers.Length; place++)
+        {
+            Progress follower = followers[place];
+            Require.That(follower.MatchIndex <= core.LastEntry.Index,
+                $"{id} considers {follower.MatchIndex} durable on {follower.Id}, but its own log ends in {core.LastEntry}");
+            isSameList = isSameList && seen.Matches[place].Id == follower.Id;
+            long before = isSameList ? seen.Matches[place].Index : isSameTerm ? seen.MatchOf(follower.Id) : 0;
+            Require.That(follower.MatchIndex >= before,
+                $"{id} lowers the match index of {follower.Id} from {before} to {follower.MatchIndex} in term {core.Term}");
+        }
+
+        seen.Keep(core.Term, followers, isSameList);
+    }
+
+    /// <summary>What was seen in one life of a process.</summary>
+    private sealed class Seen
+    {
+        public long Durable { get; set; }
+
+        public long Commit { get; set; }
+
+        public long Truncations { get; set; }
+
+        public long Term { get; private set; }
+
+        /// <summary>Ordered by id; empty if it did not lead.</summary>
+        public (NodeId Id, long Index)[] Matches { get; private set; } = [];
+
+        public long MatchOf(NodeId id)
+        {
+            foreach ((NodeId member, long index) in Matches)
+            {
+                if (member == id)
+                {
+                    return index;
+                }
+            }
+
+            return 0;
+        }
+
+        public void Keep(long term, ReadOnlySpan<Progress> followers, bool isSameList)
+        {
+            Term = term;
+            if (!isSameList)
+            {
+                Matches = followers.IsEmpty ? [] : new (NodeId, long)[followers.Length];
+            }
+
+            for (int place = 0; place < followers.Length; place++)
+            {
+                Matches[place] = (followers[place].Id, followers[place].MatchIndex);
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using System.Collections.Immutable;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Roles;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Checks from the messages alone when a leader may name an index for a linearizable read (thesis §6.4). A client would notice a mistake only if
+/// another leader's write happened at the same moment; this rule notices it at once.</summary>
+internal sealed class ReadInvariants
+{
+    private readonly Dictionary<(NodeId From, long Id), Asked> _asked = [];
+    private readonly HashSet<(NodeId From, long Id)> _ids = [];
+    private readonly Dictionary<(NodeId Leader, long Term, long Round), long> _rounds = [];
+    private readonly Dictionary<(NodeId Leader, long Term, NodeId Voter), long> _onResponse = [];
+    private long _messages;
+    private long _committed;
+
+    /// <summary>Records that some node knows that this index is committed.</summary>
+    public void Committed(long index) => _committed = Math.Max(_committed, index);
+
+    /// <summary>Called when a message is sent.</summary>
+    public void Sent(SimulatedMachine sender, Message message)
+    {
+        _messages++;
+        switch (message)
+        {
+            case ReadIndexRequest request:
+                // A late answer to one question must not be mistaken for the answer to another.
+                Require.That(_ids.Add((request.From, request.Id.Value)),
+                    $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before");
+                _asked.Add((request.From, request.Id.Value), new Asked(_messages, _committed));
+                break;
+            case Heartbeat heartbeat:
+                _rounds.TryAdd((heartbeat.From, heartbeat.Term, heartbeat.ReadRound), _messages);
+                break;
+            case HeartbeatResponse response:
+                (NodeId, long, NodeId) voter = (response.To, response.Term, response.From);
+                _onResponse[voter] = Math.Max(_onResponse.GetValueOrDefault(voter), response.ReadRound);
+                break;
+            case ReadIndexResponse { Index: >= 0 } response when _asked.Remove((response.To, response.Id.Value), out Asked asked):
+                Check(sender, response, asked);
+                break;
+        }
+    }
+
+    private void Check(SimulatedMachine leader, ReadIndexResponse response, Asked asked)
+    {
+        Require.That(
+            response.Index >= asked.Committed,
+            $"{leader.Id} answers a read of {response.To} with index {response.Index}, although {asked.Committed} was committed when it was asked");
+        Configuration configuration = leader.Replica!.Core.Configuration;
+        bool isConfirmed = HasMajority(configuration.VoterIds, response, asked.Message)
+            && (!configuration.IsJoint || HasMajority(configuration.OutgoingIds, response, asked.Message));
+        Require.That(isConfirmed,
+            $"{leader.Id} answers a read of {response.To} in term {response.Term} before a majority has confirmed it after the read began");
+    }
+
+    private bool HasMajority(ImmutableArray<NodeId> voters, ReadIndexResponse response, long askedAt)
+    {
+        int confirming = 0;
+        foreach (NodeId voter in voters)
+        {
+            long round = _onResponse.GetValueOrDefault((response.From, response.Term, voter));
+
+            // Whoever asks still followed this leader then.
+            confirming += voter == response.From || voter == response.To || _rounds.GetValueOrDefault((response.From, response.Term, round)) > askedAt ? 1 : 0;
+        }
+
+        return 2 * confirming > voters.Length;
+    }
+
+    private readonly record struct Asked(long Message, long Committed);
+}

@@ -1,0 +1,130 @@
+using RaftStore.Node.Recovery;
+using RaftStore.Raft;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Recovers one member's disk as if all others were lost. It works at the end of a run on a copy of the platter, with the product's own code and in
+/// the same directory, and cuts the power at random operations.</summary>
+internal sealed class RecoveryInvariants(World world)
+{
+    private const long RaiseBy = 1_000_000;
+
+    /// <summary>The approximate number of disk operations of a recovery. Cuts are drawn from a slightly larger range, so some recoveries meet none.</summary>
+    private const int MaxOperations = 80;
+
+    private const int MaxCuts = 3;
+
+    private readonly RandomStream _random = new(world.Seed, "recovery");
+
+    /// <summary>Recovers a machine that has converged and synced, so its disk has every acknowledged write and nothing else.</summary>
+    public void AtEnd()
+    {
+        // A recovery keeps entries that may not be committed, and they may change the state.
+        SimulatedMachine[] up = [.. world.Machines.Where(machine => machine.Replica is { View: { } view } replica && !machine.IsDamaged
+            && replica.Core.LastEntry.Index == view.AppliedIndex && replica.Core.DurableIndex == view.AppliedIndex)];
+        if (up.Length == 0)
+        {
+            return;
+        }
+
+        SimulatedMachine lost = up[_random.Below(up.Length)];
+        SimulatedDisk disk = lost.Disk.CopyDurable();
+        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 2), lost.Name, lost.Address, lost.Replica!.View!.AppliedIndex + RaiseBy,
+            lost.Replica.View.Revision + RaiseBy);
+        for (int cuts = 0; !TryRecover(lost, disk, plan, isCut: cuts < MaxCuts); cuts++)
+        {
+            disk.PowerCut();
+            world.Coverage.Hit("power cut during a recovery");
+            CheckOldOrNew(lost, disk.CopyDurable(), plan);
+        }
+
+        CheckNew(lost, disk, plan);
+        CheckAside(lost, disk, plan);
+        world.Coverage.Hit("new cluster recovered");
+    }
+
+    // The steps of "raftstore recover", repeated after each cut. False if the power was cut.
+    private bool TryRecover(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan, bool isCut)
+    {
+        disk.CutPowerAfter(isCut ? _random.Between(1, MaxOperations) : -1);
+        try
+        {
+            using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+            if (directory.Identity!.Cluster == plan.Cluster)
+            {
+                world.Coverage.Hit("directory exchange finished after a power cut");
+            }
+            else
+            {
+                QuorumLossRecovery state = QuorumLossRecovery.Read(disk, directory);
+                CheckOld(lost, state);
+                state.Replace(disk, directory, plan);
+            }
+
+            disk.CutPowerAfter(-1);
+            return true;
+        }
+        catch (SimulatedPowerCutException)
+        {
+            return false;
+        }
+    }
+
+    private static void CheckOldOrNew(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
+    {
+        bool isNew;
+        using (DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath))
+        {
+            isNew = directory.Identity!.Cluster == plan.Cluster;
+            if (!isNew)
+            {
+                CheckOld(lost, QuorumLossRecovery.Read(disk, directory));
+            }
+        }
+
+        if (isNew)
+        {
+            CheckNew(lost, disk, plan);
+        }
+    }
+
+    private static void CheckOld(SimulatedMachine lost, QuorumLossRecovery state)
+    {
+        (long revision, string hash) = (state.Store.Current.Revision, state.Store.Current.Hash);
+        Require.That(
+            revision == lost.Replica!.View!.Revision && hash == lost.Replica.View.Hash,
+            $"the disk of {lost.Id} holds revision {revision} with hash {hash}, but its node showed {lost.Replica.View.Revision} with "
+                + $"{lost.Replica.View.Hash}");
+    }
+
+    private static void CheckNew(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
+    {
+        using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+        Require.That(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
+            $"{lost.Id} was recovered, but its directory belongs to {directory.Identity}");
+        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, SimulatedMachine.Wal, nowMs: 0, () => 0);
+        using WriteAheadLog log = recovered.Log;
+        long revision = lost.Replica!.View!.Revision + RaiseBy;
+        long found = recovered.Start.Store.Current.Revision;
+        Require.That(found == revision, $"{lost.Id} was recovered at revision {found}, not at {revision}");
+    }
+
+    // The old contents are kept, in a normal data directory.
+    private static void CheckAside(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
+    {
+        string aside;
+        using (DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath))
+        {
+            aside = directory.ArchivePath(plan.Cluster);
+        }
+
+        using DataDirectory kept = DataDirectory.Open(disk, aside);
+        CheckOld(lost, QuorumLossRecovery.Read(disk, kept));
+    }
+}

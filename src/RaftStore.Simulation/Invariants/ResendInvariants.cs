@@ -1,0 +1,92 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>A leader resends an entry to a follower only if it may have been lost. Slow links, paused processes and full windows lose nothing. If a leader
+/// resent entries whenever a follower is silent, it would fill a slow link with copies until nothing else gets through. A leader sends a snapshot only if its
+/// log does not reach back far enough.</summary>
+internal sealed class ResendInvariants(World world, ClusterInvariants invariants)
+{
+    /// <summary>Everything after a lost message is refused, and the refusal may come late: all messages sent until then are repeated too.</summary>
+    private const long MaxRoundTripUs = 3_000_000;
+
+    private readonly Dictionary<(NodeId From, NodeId To), SendHistory> _sendHistory = [];
+    private readonly Dictionary<(NodeId From, NodeId To), long> _refusedUs = [];
+
+    /// <summary>Called when a message is sent.</summary>
+    public void Sent(Message message)
+    {
+        if (message is AppendEntriesResponse { Success: false })
+        {
+            _refusedUs[(message.To, message.From)] = world.Events.NowUs;
+        }
+        else if (message is AppendEntries append)
+        {
+            Sent(append);
+        }
+        else if (message is InstallSnapshot { OffsetBytes: 0 } chunk)
+        {
+            CheckNeeded(chunk);
+        }
+    }
+
+    // Entries that the log on disk still holds must be sent from there. A snapshot takes so long that the next one may be due when it arrives.
+    private void CheckNeeded(InstallSnapshot chunk)
+    {
+        if (world.Machine(chunk.To)?.Replica is { Status.Divergence: null } follower
+            && world.Machine(chunk.From)!.Replica is { Status.DamagedLog: null } leader)
+        {
+            long baseIndex = leader.LogFetchWorker.LogBaseIndex;
+
+            // A chunk that has arrived is repeated until its sender knows.
+            bool hasArrived = follower.Core.CommitIndex >= chunk.Snapshot.LastIncluded.Index;
+            Require.That(
+                follower.Core.CommitIndex < baseIndex || hasArrived,
+                $"{chunk.From} sends {chunk.To} a snapshot, although its log on disk begins after {baseIndex} and {chunk.To} has committed "
+                    + $"{follower.Core.CommitIndex}");
+        }
+    }
+
+    private void Sent(AppendEntries append)
+    {
+        (NodeId From, NodeId To) way = (append.From, append.To);
+        if (!_sendHistory.TryGetValue(way, out SendHistory? sendHistory) || sendHistory.Term != append.Term)
+        {
+            _sendHistory[way] = sendHistory = new SendHistory(append.Term);
+        }
+
+        long dropped = DroppedBy(append.To);
+        foreach (EntryBatch batch in append.Batches)
+        {
+            if (sendHistory.Last.TryGetValue(batch.FirstIndex, out (long AtUs, long Dropped) before))
+            {
+                bool isOrdered = world.Network.Faults.IsOrdered;
+                bool mayBeLost = !isOrdered || before.Dropped != dropped || LastFaultUs(way) >= before.AtUs - MaxRoundTripUs;
+                Require.That(mayBeLost,
+                    $"{append.From} sends {batch} to {append.To} again after {(world.Events.NowUs - before.AtUs) / 1000} ms, although nothing was lost "
+                    + $"between them");
+                invariants.Coverage.Hit("entry sent again after a loss", isOrdered ? 1 : 0);
+            }
+
+            sendHistory.Last[batch.FirstIndex] = (world.Events.NowUs, dropped);
+        }
+    }
+
+    private long LastFaultUs((NodeId From, NodeId To) way)
+        => Math.Max(Math.Max(world.Network.LastFaultUs(way.From, way.To), world.Network.LastFaultUs(way.To, way.From)), _refusedUs.GetValueOrDefault(way, -1));
+
+    // Messages that the receiver had no room for, or did not understand.
+    private long DroppedBy(NodeId id) => world.Machine(id)?.Replica is { } replica ? replica.Counters.AppendsDropped + replica.Core.DroppedMessages : -1;
+
+    /// <summary>When each batch was last sent, by its first index, and how many messages the receiver had dropped by then.</summary>
+    private sealed class SendHistory(long term)
+    {
+        public long Term { get; } = term;
+
+        public Dictionary<long, (long AtUs, long Dropped)> Last { get; } = [];
+    }
+}

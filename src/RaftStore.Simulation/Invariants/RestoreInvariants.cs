@@ -1,0 +1,77 @@
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
+using RaftStore.Node.Recovery;
+using RaftStore.Raft;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Restores a backup into an empty directory, with a power cut at a random operation. It must leave the whole state, or a directory that no start
+/// accepts as a node's.</summary>
+internal static class RestoreInvariants
+{
+    private const long RaiseBy = 1_000_000;
+    private const string Place = "/restored";
+    private const int MaxOperations = 50;
+
+    public static void Check(World world, RandomStream random, SimulatedDisk disk, Func<KvStore> load, long term)
+    {
+        KvView backup = load().Current;
+        long revision = backup.Revision + RaiseBy;
+        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 4), "restored", "restored:1", backup.AppliedIndex + RaiseBy, revision);
+        disk.CutPowerAfter(random.Between(1, MaxOperations));
+        try
+        {
+            plan.Write(disk, Place, load(), term);
+            disk.CutPowerAfter(-1);
+            Require.That(RevisionIn(disk) == revision, $"a backup was restored to revision {RevisionIn(disk)}, not to {revision}");
+            world.Coverage.Hit("backup restored");
+        }
+        catch (SimulatedPowerCutException)
+        {
+            disk.PowerCut();
+            CheckUnfinished(disk, revision);
+            world.Coverage.Hit("power cut during a restore");
+        }
+    }
+
+    /// <summary>Checks what a power cut left of a restore to that revision.</summary>
+    public static void CheckUnfinished(SimulatedDisk disk, long revision)
+    {
+        try
+        {
+            Require.That(RevisionIn(disk) is var left && (left is null || left == revision),
+                $"a restore to revision {revision} met a power cut, but what it left has revision {RevisionIn(disk)}");
+        }
+        catch (DataDirectoryException)
+        {
+            // Refused, as it should be.
+        }
+    }
+
+    // The revision with which a node would start; null if it would find an empty directory.
+    private static long? RevisionIn(SimulatedDisk disk)
+    {
+        using DataDirectory directory = DataDirectory.Open(disk, Place);
+        if (directory.Identity is not { } identity)
+        {
+            return null;
+        }
+
+        if (identity.State == BootstrapPhase.Forming)
+        {
+            // The node finishes this by itself when it starts, since all founders are here.
+            directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
+        }
+
+        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, SimulatedMachine.Wal, nowMs: 0, () => 0);
+        using WriteAheadLog log = recovered.Log;
+        return recovered.Start.Store.Current.Revision;
+    }
+}

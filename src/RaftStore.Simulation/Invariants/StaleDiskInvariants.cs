@@ -1,0 +1,135 @@
+using RaftStore.Node;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Recovery;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+using RaftStore.Storage.Wal;
+
+namespace RaftStore.Simulation.Invariants;
+
+/// <summary>Checks a node whose disk was restored from an older copy. It must stop, before it has sent anything, at the first heartbeat which shows that the
+/// leader remembers acknowledgements for entries that the copy lacks. If it does not know that leader, it must first have been without one for a long time.
+/// The check starts such nodes outside the run, on copies of disks in use, and gives them the heartbeats that the original machines receive.</summary>
+internal sealed class StaleDiskInvariants(World world)
+{
+    private const int CopiesOneIn = 200;
+
+    /// <summary>More than twice the longest election timeout.</summary>
+    private const int WithoutLeaderMs = 4100;
+
+    private readonly RandomStream _random = new(world.Seed, "older copies");
+    private SimulatedMachine? _owner;
+    private SimulatedDisk? _copy;
+    private HardState _hardState;
+    private long _lastIndex;
+
+    /// <summary>Called when a frame arrives at a machine.</summary>
+    public void Arrives(SimulatedMachine machine, NodeId from, PeerChannel channel, byte[] frame)
+    {
+        if (channel != PeerChannel.Control || !machine.IsUp || machine.IsDamaged)
+        {
+            return;
+        }
+
+        if (_copy is null)
+        {
+            if (_random.OneIn(CopiesOneIn))
+            {
+                Keep(machine);
+            }
+        }
+        else if (machine == _owner
+            && new FrameDecoder(world.Cluster, machine.Id).TryDecode(from, channel, frame, out Message? message) is null
+            && message is Heartbeat heartbeat && heartbeat.Term >= _hardState.Term && heartbeat.LeaderCommit > _lastIndex)
+        {
+            PutBack(machine, heartbeat, frame);
+            (_owner, _copy) = (null, null);
+        }
+    }
+
+    // If the copy knows only one voter, that node needs nobody else to continue.
+    private void Keep(SimulatedMachine machine)
+    {
+        SimulatedDisk copy = machine.Disk.CopyAsSeen();
+        using Shadow shadow = new(world, machine, copy);
+        if (!shadow.Replica.Core.Configuration.IsSoleVoter(machine.Id))
+        {
+            (_owner, _copy, _hardState, _lastIndex) = (machine, copy, shadow.Found.HardState, shadow.Replica.Core.LastEntry.Index);
+        }
+    }
+
+    private void PutBack(SimulatedMachine machine, Heartbeat heartbeat, byte[] frame)
+    {
+        using Shadow shadow = new(world, machine, _copy!);
+        string which = $"{machine.Id}, on a copy of its disk with the log up to {_lastIndex}";
+        bool isKnown = shadow.Replica.Core.Knows(heartbeat.From);
+        long atMs = machine.NowMs + (isKnown ? 0 : WithoutLeaderMs);
+        try
+        {
+            if (!isKnown)
+            {
+                shadow.Replica.RunOnce(atMs);
+            }
+
+            string? error = shadow.Replica.Receive(heartbeat.From, PeerChannel.Control, frame);
+            Require.That(error is null, $"{machine.Id} on an older copy of its disk refuses a frame of {heartbeat.From}: {error}");
+            shadow.Replica.RunOnce(atMs);
+        }
+        catch (LostEntriesException)
+        {
+            Require.That(shadow.FramesSent == 0 || !isKnown,
+                $"{which}, sent {shadow.FramesSent} frames before it noticed that {heartbeat.From} remembers entry {heartbeat.LeaderCommit}");
+            world.Coverage.Hit("older copy of a disk noticed");
+            return;
+        }
+
+        throw new SimulationFailureException($"{which}, keeps running although {heartbeat.From} has entry {heartbeat.LeaderCommit} in term {heartbeat.Term}");
+    }
+
+    /// <summary>A node that runs on a copy of a machine's disk. Its messages reach nobody.</summary>
+    private sealed class Shadow : IPeerTransport, IDisposable
+    {
+        private readonly DataDirectory _directory;
+        private readonly RecoveredNode _recovered;
+
+        public Shadow(World world, SimulatedMachine machine, SimulatedDisk disk)
+        {
+            _directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+            _recovered = NodeRecovery.Recover(disk, _directory, machine.Identity!, SimulatedMachine.Wal, machine.NowMs, () => world.Events.NowUs);
+            NodeOptions options = new() { Cluster = world.Cluster, Raft = new RaftOptions { Id = machine.Id, Seed = world.Seed } };
+            Replica = new Replica(options, _recovered.Start, this);
+        }
+
+        public Replica Replica { get; }
+
+        public RecoveredLog Found => _recovered.Found;
+
+        public int FramesSent { get; private set; }
+
+        public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
+        {
+            // It may report its state at an entry, which is also true for the older copy.
+            FramesSent += frame.Head.Span[12] == (byte)FrameKind.StateHash ? 0 : 1;
+            return false;
+        }
+
+        /// <inheritdoc/>
+        public void Follow(Configuration configuration)
+        {
+            // It reaches nobody.
+        }
+
+        public void Dispose()
+        {
+            _recovered.Log.Dispose();
+            _directory.Dispose();
+        }
+    }
+}

@@ -1,0 +1,51 @@
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Machines;
+
+/// <summary>How a process learns that its member was removed, and stops.</summary>
+internal sealed class RemovalHandler
+{
+    /// <summary>The product checks its pump's status ten times a second, and then shuts down normally.</summary>
+    private const long MaxLeavingUs = 150_000;
+
+    /// <summary>A connection to some member is replaced once in this many ticks: every three seconds.</summary>
+    private const int DialOneInTicks = 300;
+
+    private readonly World _world;
+    private readonly SimulatedMachine _machine;
+    private readonly RandomStream _random;
+    private bool _isBegun;
+
+    public RemovalHandler(World world, SimulatedMachine machine)
+    {
+        _world = world;
+        _machine = machine;
+        _random = new RandomStream(world.Seed, $"departure {machine.Number}");
+    }
+
+    /// <summary>Called when the process has ended; the next one knows nothing yet.</summary>
+    public void Reset() => _isBegun = false;
+
+    /// <summary>Called when the process knows that it was removed. It stops a little later.</summary>
+    public void Begin(string source)
+    {
+        if (!_isBegun)
+        {
+            _isBegun = true;
+            _world.Trace.Print($"{_machine.Id} was removed ({source})");
+            _machine.Schedule(_random.Between(1_000, MaxLeavingUs), _machine.Leave);
+        }
+    }
+
+    /// <summary>Called when a tick has passed. From time to time a connection is replaced, and a member that knows of the caller's removal refuses the
+    /// handshake.</summary>
+    public void Dial()
+    {
+        if (_random.OneIn(DialOneInTicks) && !_machine.IsPaused && _world.DrawRunning(_random) is { IsPaused: false } peer
+            && !_world.Network.IsCut(_machine.Id, peer.Id) && !_world.Network.IsCut(peer.Id, _machine.Id)
+            && peer.Replica!.Status.AppliedConfiguration.WasRemoved(_machine.Id))
+        {
+            Begin($"{peer.Id} says so");
+        }
+    }
+}

@@ -1,0 +1,64 @@
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Machines;
+
+namespace RaftStore.Simulation.Membership;
+
+/// <summary>A request to change the members or the leader, on its way through the node that was asked.</summary>
+internal sealed class AdminOperation
+{
+    private readonly SimulatedMachine _machine;
+    private readonly ValueTask<AdminOutcome> _task;
+    private readonly Action<AdminOutcome> _ended;
+
+    private AdminOperation(SimulatedMachine machine, bool changesVoters, ValueTask<AdminOutcome> task, Action<AdminOutcome> ended)
+    {
+        _machine = machine;
+        ChangesVoters = changesVoters;
+        _task = task;
+        _ended = ended;
+        machine.ScheduleLoop(0);
+    }
+
+    /// <summary>True if it may remove or add voters.</summary>
+    public bool ChangesVoters { get; }
+
+    /// <summary>Asks a running node to change the membership.</summary>
+    public static AdminOperation Change(SimulatedMachine machine, MembershipChange change, long timeoutMs, Action<AdminOutcome> ended)
+        => new(machine, change is RemoveMember or PromoteLearner, machine.Replica!.ChangeMembershipAsync(change, machine.NowMs + timeoutMs), ended);
+
+    /// <summary>Asks a running node to hand leadership over.</summary>
+    public static AdminOperation Transfer(SimulatedMachine machine, NodeId target, long timeoutMs, Action<AdminOutcome> ended)
+        => new(machine, changesVoters: false, machine.Replica!.TransferLeadershipAsync(target, machine.NowMs + timeoutMs), ended);
+
+    /// <summary>Asks a running node to repair a member's state.</summary>
+    public static AdminOperation Repair(SimulatedMachine machine, NodeId member, bool trusts, long timeoutMs, Action<AdminOutcome> ended)
+        => new(machine, changesVoters: false, machine.Replica!.RepairAsync(member, trusts, machine.NowMs + timeoutMs), ended);
+
+    /// <summary>Whether that machine has answered.</summary>
+    /// <returns>True if the errand is over and its caller has been told.</returns>
+    public bool Poll(SimulatedMachine machine)
+    {
+        if (machine != _machine || _task is not { IsCompleted: true, Result: AdminOutcome outcome })
+        {
+            return false;
+        }
+
+        _ended(outcome);
+        return true;
+    }
+
+    /// <summary>Called when the machine is gone, and its answer with it.</summary>
+    /// <returns>True if it was the machine that was asked.</returns>
+    public bool MachineEnded(SimulatedMachine machine)
+    {
+        if (machine != _machine)
+        {
+            return false;
+        }
+
+        _ended(new AdminOutcome(AdminResult.Unknown, NodeId.None));
+        return true;
+    }
+}

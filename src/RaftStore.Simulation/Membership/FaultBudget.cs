@@ -1,0 +1,116 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Membership;
+
+/// <summary>Decides what may be lost permanently. Every configuration that may be in force, or may come into force by itself, must keep a majority of its
+/// voters, and of both sets if it is joint. So a cluster that still gets stuck has a bug, not bad luck.</summary>
+internal sealed class FaultBudget
+{
+    private readonly World _world;
+    private readonly MembershipWorkload _membership;
+    private readonly ClusterInvariants _invariants;
+    private readonly RandomStream _random;
+
+    public FaultBudget(World world, MembershipWorkload membership, ClusterInvariants invariants)
+    {
+        _world = world;
+        _membership = membership;
+        _invariants = invariants;
+        _random = new RandomStream(world.Seed, "atlas");
+    }
+
+    /// <summary>True if the cluster can do without these machines and all those already lost.</summary>
+    public bool CanLose(IReadOnlyCollection<SimulatedMachine> machines)
+    {
+        return PossibleVoters()
+            .All(voters => HasMajority(voters, id => _world.Machine(id) is { MayRun: true, IsDamaged: false } machine && !machines.Contains(machine)));
+    }
+
+    /// <summary>True if the voters that remain without that member, on machines that are not lost, are enough to continue.</summary>
+    public bool CanRemove(NodeId member)
+    {
+        foreach (Configuration configuration in PossibleConfigurations())
+        {
+            NodeId[] rest = [.. configuration.VoterIds.Where(id => id != member)];
+            if (rest.Length == 0 || !HasMajority(rest, id => _world.Machine(id) is { MayRun: true, IsDamaged: false }))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Draws the machines that stay broken in the second phase: none, or as many as the cluster can do without.</summary>
+    public IReadOnlyList<SimulatedMachine> DrawPermanentFailures()
+    {
+        List<SimulatedMachine> broken = [];
+        if (_random.OneIn(2) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
+        {
+            // Break nothing more: a pending request may need any of these machines, and those that may not lead cannot replace the others.
+            return broken;
+        }
+
+        List<SimulatedMachine> candidates = [.. _world.Present];
+        while (candidates.Count > 0)
+        {
+            SimulatedMachine one = candidates[_random.Below(candidates.Count)];
+            candidates.Remove(one);
+            if (CanLose([.. broken, one]))
+            {
+                broken.Add(one);
+            }
+        }
+
+        return broken;
+    }
+
+    /// <summary>The last committed configuration, and the ones that newer logs hold instead. One of these is in force if a leader can be elected.</summary>
+    private IEnumerable<Configuration> PossibleConfigurations()
+    {
+        (long index, Configuration committed) = _invariants.CommittedConfiguration;
+        yield return committed;
+        foreach (SimulatedMachine machine in _world.Machines.Where(machine => machine.MayRun))
+        {
+            if (_invariants.LastConfigurationOf(machine.Id) is (long last, { } configuration) && last > index)
+            {
+                yield return configuration;
+            }
+        }
+    }
+
+    // A leader promotes learners by itself, and notices silent ones only after a while, so any of them may already be a voter.
+    private IEnumerable<IReadOnlyCollection<NodeId>> PossibleVoters()
+    {
+        foreach (Configuration configuration in PossibleConfigurations())
+        {
+            yield return configuration.VoterIds;
+            if (configuration.IsJoint)
+            {
+                yield return configuration.OutgoingIds;
+            }
+
+            Member[] coming = [.. configuration.Learners.Where(learner => learner.AutoPromote)];
+            for (int chosen = 1; chosen < 1 << coming.Length; chosen++)
+            {
+                SortedSet<NodeId> voters = [.. configuration.VoterIds];
+                for (int place = 0; place < coming.Length; place++)
+                {
+                    if ((chosen & (1 << place)) != 0 && _world.Machine(coming[place].Id) is not null)
+                    {
+                        voters.Remove(coming[place].Replaces);
+                        voters.Add(coming[place].Id);
+                    }
+                }
+
+                yield return voters;
+            }
+        }
+    }
+
+    private static bool HasMajority(IReadOnlyCollection<NodeId> voters, Func<NodeId, bool> isThere) => voters.Count(isThere) >= (voters.Count / 2) + 1;
+}

@@ -1,0 +1,108 @@
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+using RaftStore.Storage;
+
+namespace RaftStore.Simulation.Membership;
+
+/// <summary>A machine with an empty disk that asks to join, like a node with <c>--join</c>, until it succeeds.</summary>
+internal sealed class JoiningNode
+{
+    private const long MaxAskEveryUs = 800_000;
+    private const long TimeoutMs = 4_000;
+
+    /// <summary>Once in this many successes, the machine loses power before it hears of it, and asks again later.</summary>
+    private const int ForgetOneIn = 4;
+
+    private readonly World _world;
+    private readonly MembershipWorkload _membership;
+    private readonly ClusterInvariants _invariants;
+    private readonly SimulatedMachine _machine;
+    private readonly RandomStream _random;
+    private readonly bool _promotesItself;
+    private readonly Func<RandomStream, SimulatedMachine?> _drawAsked;
+    private NodeId _replaces;
+
+    public JoiningNode(World world, MembershipWorkload membership, ClusterInvariants invariants, SimulatedMachine machine, bool promotesItself, NodeId replaces, Func<RandomStream, SimulatedMachine?> drawAsked)
+    {
+        _world = world;
+        _membership = membership;
+        _invariants = invariants;
+        _machine = machine;
+        _random = new RandomStream(world.Seed, $"joiner {machine.Number}");
+        _promotesItself = promotesItself;
+        _drawAsked = drawAsked;
+        _replaces = replaces;
+    }
+
+    /// <summary>True once the machine is a member.</summary>
+    public bool IsDone { get; private set; }
+
+    /// <summary>Asks from time to time.</summary>
+    public void Begin() => _world.Events.After(_random.Between(1, MaxAskEveryUs), Ask);
+
+    private void Ask()
+    {
+        if (_drawAsked(_random) is not { } asked)
+        {
+            Begin();
+            return;
+        }
+
+        ulong instance = _machine.GetOrCreateInstance(_random.NextBits);
+        Configuration members = asked.Replica!.Status.AppliedConfiguration;
+        Member? present = members.Members.LastOrDefault(member => member.Name == _machine.Name);
+        if (present?.Instance == instance && !members.IsJoint)
+        {
+            TakenIn(present, instance, members);
+            return;
+        }
+
+        // A node that asks again, or that an operator has already added, gets the existing member.
+        MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
+            ? new UpdateMember(present.Id, _machine.Address, null, instance)
+            : new AddLearner(_machine.Name, _machine.Address, string.Empty, _promotesItself, _replaces, instance);
+        _membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome => Answered(change, outcome)));
+    }
+
+    private void Answered(MembershipChange change, AdminOutcome outcome)
+    {
+        _invariants.Told(change, outcome);
+        _world.Trace.Print($"{_machine.Name} asks to join: {IdentifierFormatter.Of(outcome.Result)}{(outcome.Member.IsNone ? "" : $", member {outcome.Member}")}");
+        switch (outcome.Result)
+        {
+            case AdminResult.NameOrAddressTaken when IsLost(outcome.Member):
+            case AdminResult.ClaimedByAnother when IsLost(outcome.Member) || _world.Machine(outcome.Member) is null:
+                // The cluster has a member of this name whose disk is gone, or which a lost machine had added: an operator removes it.
+                _world.Coverage.Hit("wiped node refused");
+                _replaces = outcome.Result == AdminResult.NameOrAddressTaken ? outcome.Member : NodeId.None;
+                _membership.RemoveLostMember(outcome.Member, isLearner: outcome.Result == AdminResult.ClaimedByAnother);
+                break;
+            case AdminResult.NoSuchMember:
+                _replaces = NodeId.None;
+                break;
+        }
+
+        Begin();
+    }
+
+    private bool IsLost(NodeId member) => _world.Machine(member) is { IsWiped: true } lost && lost.Name == _machine.Name;
+
+    private void TakenIn(Member self, ulong instance, Configuration members)
+    {
+        if (_random.OneIn(ForgetOneIn))
+        {
+            _machine.Disk.PowerCut();
+            Begin();
+            return;
+        }
+
+        IsDone = true;
+        _world.Trace.Print($"{_machine.Name} joins as {self.Id}");
+        _world.Admit(_machine, new NodeIdentity(_world.Cluster, self.Id, _machine.Name, BootstrapPhase.Formed, members) { Instance = instance });
+    }
+}

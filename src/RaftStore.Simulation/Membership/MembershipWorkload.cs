@@ -1,0 +1,195 @@
+using RaftStore.Node.Bootstrap;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Membership;
+
+/// <summary>Everything that people do to the membership in a run: current errands, joining machines and lost disks.</summary>
+internal sealed class MembershipWorkload
+{
+    private const int Operators = 2;
+
+    /// <summary>How long a request may still take effect after its operator stopped hearing of it, in microseconds. This is longer than a frame can be held
+    /// back, and longer than a paused leader with the request in its queue stays in office.</summary>
+    private const long LingerUs = 3_000_000;
+
+    private readonly World _world;
+    private readonly ClusterInvariants _invariants;
+    private readonly RandomStream _random;
+    private readonly List<AdminOperation> _operations = [];
+    private readonly List<JoiningNode> _joiners = [];
+    private readonly List<Operator> _operators = [];
+    private readonly RacingOperator _racing;
+    private long _votersQuietFromUs = -1;
+    private long _wipedUs = -LingerUs;
+
+    public MembershipWorkload(World world, ClusterInvariants invariants)
+    {
+        _world = world;
+        _invariants = invariants;
+        _random = new RandomStream(world.Seed, "membership");
+        Budget = new FaultBudget(world, this, invariants);
+        _racing = new RacingOperator(world, this, invariants);
+        for (int i = 0; i < Operators; i++)
+        {
+            _operators.Add(new Operator(world, this, invariants, i));
+        }
+    }
+
+    /// <summary>Decides what may be broken without breaking the cluster permanently.</summary>
+    public FaultBudget Budget { get; }
+
+    /// <summary>True while a request may still remove or add voters.</summary>
+    public bool IsChangingVoters => _world.Events.NowUs < _votersQuietFromUs || _operations.Any(operation => operation.ChangesVoters);
+
+    /// <summary>True while a leader may not have noticed a lost disk: nobody removes voters then.</summary>
+    public bool IsDiskLossRecent => _world.Events.NowUs < _wipedUs + LingerUs;
+
+    /// <summary>True if nothing is pending.</summary>
+    public bool IsFinished => _operations.Count == 0 && _joiners.All(joiner => joiner.IsDone);
+
+    public void Start()
+    {
+        if (_world.Profile.MembershipEveryMs > 0)
+        {
+            _operators.ForEach(one => one.Begin());
+            ScheduleWipe();
+        }
+    }
+
+    /// <summary>Records that an errand has started.</summary>
+    public void Run(AdminOperation operation) => _operations.Add(operation);
+
+    /// <summary>A machine with an empty disk asks to join, through one machine at a time: the drawn ones, or any that is running.</summary>
+    public void Join(SimulatedMachine machine, bool promotesItself, NodeId replaces, Func<RandomStream, SimulatedMachine?>? drawAsked = null)
+    {
+        JoiningNode joiner = new(_world, this, _invariants, machine, promotesItself, replaces, drawAsked ?? _world.DrawRunning);
+        _joiners.Add(joiner);
+        joiner.Begin();
+    }
+
+    /// <summary>That member's machine has lost its disk. A learner must be removed; a voter is replaced by the machine that comes next.</summary>
+    public void RemoveLostMember(NodeId member, bool isLearner)
+    {
+        if (isLearner && _world.DrawRunning(_random) is { } asked)
+        {
+            Run(AdminOperation.Change(asked, new RemoveMember(member, Force: false), timeoutMs: 3_000, _ => { }));
+        }
+    }
+
+    public void AfterIteration(SimulatedMachine machine)
+    {
+        for (int i = _operations.Count - 1; i >= 0; i--)
+        {
+            // An answer may start another errand, at the end of the list.
+            AdminOperation operation = _operations[i];
+            if (operation.Poll(machine))
+            {
+                Over(operation);
+            }
+        }
+
+        if (machine.IsUp && _world.Profile.MembershipEveryMs > 0 && !_world.IsHealed)
+        {
+            _racing.AfterIteration(machine);
+        }
+    }
+
+    public void MachineEnded(SimulatedMachine machine)
+    {
+        for (int i = _operations.Count - 1; i >= 0; i--)
+        {
+            AdminOperation operation = _operations[i];
+            if (operation.MachineEnded(machine))
+            {
+                Over(operation);
+            }
+        }
+    }
+
+    private void Over(AdminOperation operation)
+    {
+        _operations.Remove(operation);
+        _votersQuietFromUs = operation.ChangesVoters ? _world.Events.NowUs + LingerUs : _votersQuietFromUs;
+    }
+
+    private void ScheduleWipe()
+    {
+        if (_world.Profile.WipeEveryMs > 0)
+        {
+            _world.Events.After(_random.Between(1, 2000L * _world.Profile.WipeEveryMs), () =>
+            {
+                if (!_world.IsHealed)
+                {
+                    Wipe();
+                    ScheduleWipe();
+                }
+            });
+        }
+    }
+
+    private void Wipe()
+    {
+        IReadOnlyList<SimulatedMachine> present = _world.Present;
+        SimulatedMachine victim = present[_random.Below(present.Count)];
+        if (IsChangingVoters || !Budget.CanLose([victim]))
+        {
+            return;
+        }
+
+        _world.Coverage.Hit("disk wiped");
+        LoseDisk(victim);
+    }
+
+    /// <summary>A disk is lost: the machine comes back with an empty one under its name, and joins again.</summary>
+    public void LoseDisk(SimulatedMachine victim)
+    {
+        NoteDiskLoss();
+        victim.Wipe();
+        _world.Events.After(_random.Between(50_000, 2_000_000), () => Return(victim));
+    }
+
+    /// <summary>A disk is lost, or may be: nobody removes voters for a while.</summary>
+    public void NoteDiskLoss() => _wipedUs = _world.Events.NowUs;
+
+    // It comes back under its old name as if nothing had happened: as a founder if it was one, and later with --join.
+    private void Return(SimulatedMachine lost)
+    {
+        if (_world.InitialMembers.FindByName(lost.Name) is not null)
+        {
+            BootstrapAgain(lost.Name);
+        }
+
+        SimulatedMachine machine = _world.AddMachine(lost.Name, lost.Address);
+        Join(machine, promotesItself: true, NodeId.None);
+    }
+
+    // Checks how founders treat a node with an empty disk, by running the product's formation protocol without a network.
+    private void BootstrapAgain(string name)
+    {
+        BootstrapProtocol empty = new(name, _world.InitialMembers, identity: null, _random.NextBits);
+        foreach (SimulatedMachine other in _world.Machines)
+        {
+            if (!other.IsUp || other.Name == name || other.Identity is not { Instance: 0 } identity)
+            {
+                continue;
+            }
+
+            BootstrapProtocol formed = new(other.Name, _world.InitialMembers, identity, _random.NextBits);
+            for (int round = 0; round < 3; round++)
+            {
+                formed.Receive(empty.StatusFor(other.Name), _world.Events.NowMs);
+                empty.Receive(formed.StatusFor(name), _world.Events.NowMs);
+            }
+
+            BootstrapAction action = empty.Next().Action;
+            Require.That(action == BootstrapAction.Stop,
+                $"{name} has lost its disk, meets {other.Name} of a formed cluster, and chooses {action}");
+            _world.Coverage.Hit("wiped founder refused");
+        }
+    }
+}

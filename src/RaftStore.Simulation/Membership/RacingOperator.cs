@@ -1,0 +1,54 @@
+using RaftStore.Raft;
+using RaftStore.Raft.Core;
+using RaftStore.Raft.Membership;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Membership;
+
+/// <summary>Sends a leader requests at the worst moments: when its term has no committed entry, and during another change. It asks the core directly, since
+/// the pump would hold the request until it can succeed.</summary>
+internal sealed class RacingOperator
+{
+    private const int AsksOneIn = 3;
+
+    private readonly World _world;
+    private readonly MembershipWorkload _membership;
+    private readonly ClusterInvariants _invariants;
+    private readonly RandomStream _random;
+
+    public RacingOperator(World world, MembershipWorkload membership, ClusterInvariants invariants)
+    {
+        _world = world;
+        _membership = membership;
+        _invariants = invariants;
+        _random = new RandomStream(world.Seed, "hurried operator");
+    }
+
+    public void AfterIteration(SimulatedMachine machine)
+    {
+        RaftNode core = machine.Replica!.Core;
+        bool isMoment = core.Role == RaftRole.Leader && (core.Log.TermAt(core.CommitIndex) != core.Term || core.ConfigurationIndex > core.CommitIndex);
+        if (!isMoment || !_random.OneIn(AsksOneIn))
+        {
+            return;
+        }
+
+        MembershipResult result = core.ChangeMembership(Draw(core.Configuration));
+        _world.Trace.Note((long)result.Status);
+        _world.Coverage.Hit("change refused before the term's no-op", result.Status == MembershipStatus.TermNotCommitted ? 1 : 0);
+        _world.Coverage.Hit("second change refused during another", result.Status == MembershipStatus.ChangePending ? 1 : 0);
+        _invariants.AfterIteration(machine);
+        machine.ScheduleLoop(0);
+    }
+
+    // Draws only changes that cannot cost the cluster its quorum, because the change may succeed after all.
+    private MembershipChange Draw(Configuration members)
+    {
+        Member any = members.Members[_random.Below(members.Members.Length)];
+        return _random.OneIn(2) && _membership.Budget.CanRemove(any.Id) && !_membership.IsDiskLossRecent
+            ? new RemoveMember(any.Id, Force: false)
+            : new UpdateMember(any.Id, null, $"http://hurry-{_random.Below(100)}", null);
+    }
+}

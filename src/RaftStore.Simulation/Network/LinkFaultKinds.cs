@@ -1,0 +1,36 @@
+namespace RaftStore.Simulation.Network;
+
+/// <summary>Faults of the links between machines.</summary>
+[Flags]
+public enum LinkFaultKinds
+{
+    /// <summary>Nothing.</summary>
+    None = 0,
+
+    /// <summary>Two groups that cannot reach each other.</summary>
+    Split = 1,
+
+    /// <summary>One machine that cannot receive, cannot send, or both.</summary>
+    Isolate = 2,
+
+    /// <summary>Nothing gets from one machine to another, but the way back is open.</summary>
+    OneWay = 4,
+
+    /// <summary>Two groups that cannot reach each other, and one machine that reaches both.</summary>
+    Bridge = 8,
+
+    /// <summary>A link that fails and recovers many times in a row.</summary>
+    Flap = 16,
+
+    /// <summary>Some machines are cut off one by one, and come back in a different order.</summary>
+    Swizzle = 32,
+
+    /// <summary>One side uses a dead connection; everything it sends vanishes until the fault is noticed.</summary>
+    HalfOpen = 64,
+
+    /// <summary>A link with very little capacity.</summary>
+    Narrow = 128,
+
+    /// <summary>Connections are replaced while frames of the old ones are still in flight.</summary>
+    Reconnect = 256,
+}

@@ -1,0 +1,65 @@
+using System.Diagnostics;
+using System.Globalization;
+using RaftStore.Simulation.Machines;
+
+namespace RaftStore.Simulation;
+
+/// <summary>Measures how much faster than real time a cluster is simulated: three nodes, a hundred client operations per virtual second, each seed's own
+/// faults, every rule checked, one thread.</summary>
+public static class SpeedBenchmark
+{
+    /// <summary>The default number of seeds for a measurement.</summary>
+    public const ulong DefaultSeeds = 100;
+
+    /// <summary>Slightly more than a hundred, because clients that wait for a lost machine start nothing in the meantime.</summary>
+    private const int OperationsPerSecond = 110;
+
+    private const int Machines = 3;
+
+    /// <summary>Warm-up runs, with other seeds. Code is compiled when it is first used, which takes a second once and is not part of the simulation. This
+    /// many runs use nearly all of it.</summary>
+    private const ulong WarmUpSeeds = 20;
+
+    /// <summary>Runs <paramref name="count"/> seeds one by one, starting with <paramref name="first"/>, and prints the result.</summary>
+    /// <returns>0, or 6 if a seed broke a rule.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The count is 0.</exception>
+    public static int Run(ulong first, ulong count, TextWriter output)
+    {
+        ArgumentOutOfRangeException.ThrowIfZero(count);
+        for (ulong seed = 0; seed < WarmUpSeeds; seed++)
+        {
+            RunOne(unchecked(first + count + seed));
+        }
+
+        Stopwatch watch = Stopwatch.StartNew();
+        TimeSpan cpuBefore = Process.GetCurrentProcess().TotalProcessorTime;
+        long virtualMs = 0;
+        long operations = 0;
+        int failed = 0;
+        for (ulong seed = first; seed < first + count; seed++)
+        {
+            SimulationResult result = RunOne(seed);
+            virtualMs += result.VirtualMs;
+            operations += result.Counts.Total;
+            if (result.Failure is not null)
+            {
+                failed++;
+                output.WriteLine($"FAILED: {result.Failure}");
+            }
+        }
+
+        double seconds = watch.Elapsed.TotalSeconds;
+        double cpuSeconds = (Process.GetCurrentProcess().TotalProcessorTime - cpuBefore).TotalSeconds;
+        output.WriteLine(string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Machines} nodes, {operations * 1000.0 / virtualMs:F0} operations per virtual second, {count} runs, one thread: {virtualMs / 1000.0:F0} "
+                + $"virtual seconds in {seconds:F2} s, {virtualMs / 1000.0 / seconds:F0} x real time ({cpuSeconds:F2} s of CPU: "
+                + $"{virtualMs / 1000.0 / cpuSeconds:F0} x)"));
+        return failed == 0 ? 0 : 6;
+    }
+
+    // A cluster with membership changes would not keep three members.
+    private static SimulationResult RunOne(ulong seed)
+        => Simulator.Run(seed,
+            FaultProfile.Draw(seed) with { Machines = Machines, MembershipEveryMs = 0, WipeEveryMs = 0, OperationsPerSecond = OperationsPerSecond });
+}

@@ -1,0 +1,46 @@
+using System.Globalization;
+using System.Text;
+
+namespace RaftStore.Simulation.Tracing;
+
+/// <summary>Turns the names of the code into words that people read in a story.</summary>
+internal static class IdentifierFormatter
+{
+    /// <summary>The units in names, and how people write them. Longer names come first.</summary>
+    private static readonly (string Name, string Unit)[] Units =
+        [("per mille", " of 1000"), ("percent", " %"), ("bytes", " bytes"), ("ms", " ms"), ("us", " µs")];
+
+    /// <summary><c>NotCaughtUp</c> becomes "not caught up".</summary>
+    public static string Of(Enum value) => Split(value.ToString());
+
+    /// <summary>A setting with its unit after the number: <c>CrashEveryMs</c> with 300 becomes "crash every 300 ms".</summary>
+    public static string Of(string setting, long value)
+    {
+        string name = $" {Split(setting)} ";
+        foreach ((string unitName, string unit) in Units)
+        {
+            int place = name.IndexOf($" {unitName} ", StringComparison.Ordinal);
+            if (place >= 0)
+            {
+                string start = name[1..place];
+                string end = name[(place + unitName.Length + 1)..].TrimEnd();
+                string number = value.ToString(CultureInfo.InvariantCulture) + unit;
+                return end == " max" ? $"{start} up to {number}" : $"{start} {number}{end}";
+            }
+        }
+
+        return string.Create(CultureInfo.InvariantCulture, $"{name.Trim()} {value}");
+    }
+
+    /// <summary><c>NameShowsHalves</c> becomes "name shows halves".</summary>
+    public static string Split(string name)
+    {
+        StringBuilder words = new();
+        foreach (char letter in name)
+        {
+            words.Append(char.IsUpper(letter) && words.Length > 0 && words[^1] != ' ' ? " " : "").Append(char.ToLowerInvariant(letter));
+        }
+
+        return words.ToString();
+    }
+}

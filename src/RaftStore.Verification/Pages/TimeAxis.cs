@@ -1,0 +1,74 @@
+namespace RaftStore.Verification.Pages;
+
+/// <summary>A time axis that shows only the periods with activity and cuts out the rest. A stale read may come minutes after the write that it should have
+/// seen, while both take a millisecond.</summary>
+internal sealed class TimeAxis
+{
+    private const double CutWidth = 46;
+    private const double MinPeriodWidth = 150;
+
+    private readonly List<(long From, long To, double X, double Width)> _periods = [];
+
+    /// <param name="spans">The periods that must be visible, each with its start before its end; at least one.</param>
+    /// <param name="width">The width to fill, if the periods fit.</param>
+    public TimeAxis(IEnumerable<(long From, long To)> spans, double left, double width)
+    {
+        List<(long From, long To)> merged = Merge([.. spans.OrderBy(span => span.From)]);
+        double spare = Math.Max(0, width - (merged.Count * MinPeriodWidth) - ((merged.Count - 1) * CutWidth));
+        double total = merged.Sum(span => (double)(span.To - span.From));
+        double x = left;
+        foreach ((long from, long to) in merged)
+        {
+            double own = MinPeriodWidth + (total > 0 ? spare * (to - from) / total : spare / merged.Count);
+            _periods.Add((from, to, x, own));
+            x += own + CutWidth;
+        }
+
+        Right = x - CutWidth;
+    }
+
+    /// <summary>Where the last period ends.</summary>
+    public double Right { get; }
+
+    /// <summary>Every period, with its position in the drawing.</summary>
+    public IReadOnlyList<(long From, long To, double X, double Width)> Periods => _periods;
+
+    /// <summary>Whether part of the span is visible.</summary>
+    public bool Shows(long from, long to) => _periods.Exists(stretch => from <= stretch.To && to >= stretch.From);
+
+    /// <summary>The position of a time; a time that was cut out is at the cut.</summary>
+    public double X(long time)
+    {
+        foreach ((long from, long to, double x, double width) in _periods)
+        {
+            if (time <= to)
+            {
+                return time <= from ? x : x + (width * ((double)(time - from) / (to - from)));
+            }
+        }
+
+        return Right;
+    }
+
+    /// <summary>Merges periods that are closer together than the longest of them lasts, and adds some space around each.</summary>
+    private static List<(long From, long To)> Merge(List<(long From, long To)> spans)
+    {
+        long longest = Math.Max(1, spans.Max(span => span.To - span.From));
+        long room = Math.Max(1, longest / 4);
+        List<(long From, long To)> merged = [];
+        foreach ((long from, long to) in spans)
+        {
+            (long From, long To) padded = (from - room, to + room);
+            if (merged.Count > 0 && padded.From - merged[^1].To <= longest)
+            {
+                merged[^1] = (merged[^1].From, Math.Max(merged[^1].To, padded.To));
+            }
+            else
+            {
+                merged.Add(padded);
+            }
+        }
+
+        return merged;
+    }
+}

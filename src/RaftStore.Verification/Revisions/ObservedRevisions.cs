@@ -1,0 +1,92 @@
+using RaftStore.Verification.Keys;
+using RaftStore.Verification.Operations;
+
+namespace RaftStore.Verification.Revisions;
+
+/// <summary>Tracks when each revision was first told to any client, over all keys, and checks the requests that were sent later.</summary>
+/// <remarks>The store has a single revision that only grows. A request sent after an answer must come after it: a read is at that revision or a later one,
+/// and a write creates a later one.</remarks>
+internal sealed class ObservedRevisions
+{
+    private readonly Operation[] _answered;
+    private readonly long[] _times;
+    private readonly int[] _highest;
+    private readonly long[] _revisions;
+
+    public ObservedRevisions(IEnumerable<Operation> history)
+    {
+        _answered = [.. history.Where(operation => operation.Outcome == OperationOutcome.Ok && HighestRevision(operation) >= 0)
+            .OrderBy(operation => operation.CompletedAt)];
+        _times = [.. _answered.Select(operation => operation.CompletedAt)];
+        _revisions = [.. _answered.Select(HighestRevision)];
+        _highest = new int[_answered.Length];
+        for (int i = 1; i < _answered.Length; i++)
+        {
+            _highest[i] = _revisions[i] > _revisions[_highest[i - 1]] ? i : _highest[i - 1];
+        }
+    }
+
+    /// <summary>The highest revision in any answer before a given time.</summary>
+    public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _answered[index]) : Floor.None;
+
+    /// <summary>Finds answers that are older than one given before their request, and impossible revisions.</summary>
+    public IEnumerable<Contradiction> Check(IEnumerable<Operation> history)
+    {
+        foreach (Operation operation in history.Where(operation => operation.Outcome == OperationOutcome.Ok))
+        {
+            int index = operation.Revision < 0 ? -1 : IndexBefore(operation.InvokedAt);
+            long before = index < 0 ? -1 : _revisions[index];
+            if (operation.IsWrite && operation.Changed ? before >= 0 && operation.Revision <= before : operation.Revision < before)
+            {
+                yield return new Contradiction(
+                    operation.IsWrite && operation.Changed
+                        ? $"a write got revision {operation.Revision}, although revision {before} had been answered before it began"
+                        : $"an answer was at revision {operation.Revision}, although revision {before} had been answered before the request was sent",
+                    _answered[index],
+                    operation);
+            }
+
+            if (operation.Revision >= 0 && ImpossibleRevision(operation) is { } impossible)
+            {
+                yield return new Contradiction(impossible, operation);
+            }
+        }
+    }
+
+    /// <summary>The highest revision in an answer: its own, or that of an item it shows.</summary>
+    private static long HighestRevision(Operation operation)
+    {
+        long told = Math.Max(operation.Revision, Math.Max(operation.ModRevision, operation.AtRevision));
+        foreach (ReadItem item in operation.Items)
+        {
+            told = Math.Max(told, item.ModRevision);
+        }
+
+        return told;
+    }
+
+    private static string? ImpossibleRevision(Operation operation)
+    {
+        if (operation.AtRevision > operation.Revision)
+        {
+            return $"revision {operation.AtRevision} was read when the store was only at revision {operation.Revision}";
+        }
+
+        long at = operation.AtRevision >= 0 ? operation.AtRevision : operation.Revision;
+        long shown = operation.Items.Select(item => item.ModRevision).Append(operation.Changed ? -1 : operation.ModRevision).Max();
+        return shown > at ? $"an answer at revision {at} shows something written later, at revision {shown}" : null;
+    }
+
+    private int IndexBefore(long time)
+    {
+        int low = 0;
+        int high = _times.Length;
+        while (low < high)
+        {
+            int middle = low + ((high - low) / 2);
+            (low, high) = _times[middle] < time ? (middle + 1, high) : (low, middle);
+        }
+
+        return low == 0 ? -1 : _highest[low - 1];
+    }
+}

@@ -1,0 +1,196 @@
+using System.Diagnostics;
+using RaftStore.Verification.Keys;
+using RaftStore.Verification.Operations;
+using RaftStore.Verification.Search;
+
+namespace RaftStore.Verification;
+
+/// <summary>Makes a bad history of one key as short as possible, so that people can see what is wrong.</summary>
+/// <remarks>
+/// An operation that is left out is not forgotten but treated as unknown: a read then proves nothing, and a write may have taken effect at any time after it
+/// was sent, or never. Any order that explained the whole history would also explain the rest. So a piece that cannot be explained proves by itself that the
+/// history cannot be either. Shortening has three steps. It finds the earliest end at which the history is already bad, then the latest start, and then
+/// leaves out every group of operations that it can, halving the groups down to single operations.
+/// </remarks>
+internal sealed class Shrinker(string key, CheckOptions options)
+{
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+
+    private bool IsTimeUp => _clock.Elapsed > options.ShrinkTimeout;
+
+    /// <summary>Finds the shortest piece possible in the given time.</summary>
+    /// <param name="events">A history that no order explains.</param>
+    public Violation Shrink(IReadOnlyList<KeyEvent> events)
+    {
+        KeyEvent[] byEnd = [.. events.OrderBy(entry => entry.To)];
+        KeyEvent[] kept = Keep(byEnd, EarliestEnd);
+        kept = Keep(kept, LatestBeginning);
+        kept = WithoutFloors(kept, byEnd);
+        (kept, bool isShortest) = WithoutGroups(kept, byEnd);
+        return Describe(kept, byEnd, isShortest);
+    }
+
+    /// <summary>Applies one step. No order may explain the operations that remain.</summary>
+    private KeyEvent[] Keep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) => options.ShrinkTimeout > TimeSpan.Zero ? step(events) : events;
+
+    private KeyEvent[] EarliestEnd(KeyEvent[] byEnd)
+    {
+        int low = 0;
+        int high = byEnd.Length - 1;
+        while (low < high && !IsTimeUp)
+        {
+            int middle = low + ((high - low) / 2);
+            (low, high) = IsBad(UpTo(byEnd, byEnd[middle].To), []) ? (low, middle) : (middle + 1, high);
+        }
+
+        return UpTo(byEnd, byEnd[high].To);
+    }
+
+    private static KeyEvent[] UpTo(KeyEvent[] byEnd, long time) => [.. byEnd
+        .Where(entry => entry.From <= time)
+        .Select(entry => entry.To <= time ? entry : entry.Weakened())
+        .OfType<KeyEvent>()];
+
+    private KeyEvent[] LatestBeginning(KeyEvent[] byEnd)
+    {
+        int low = 0;
+        int high = byEnd.Length;
+        while (high - low > 1 && !IsTimeUp)
+        {
+            int middle = low + ((high - low) / 2);
+            (low, high) = IsBad(byEnd[middle..], byEnd[..middle]) ? (middle, high) : (low, middle);
+        }
+
+        return byEnd[low..];
+    }
+
+    /// <summary>Drops the rule that an operation must come after earlier answers about any key, if the piece is bad without it.</summary>
+    private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
+    {
+        KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = Floor.None })];
+        return IsBad(blank, Others(all, blank)) ? blank : kept;
+    }
+
+    private (KeyEvent[] Kept, bool IsDone) WithoutGroups(KeyEvent[] kept, KeyEvent[] all)
+    {
+        // Plain reads and writes are easier to understand, so the others are removed first.
+        foreach (Func<KeyEvent, bool> isObscure in new Func<KeyEvent,
+            bool>[] { entry => entry.Source.IsRange, entry => entry.IsPast, entry => entry.Source.IsWrite && entry.Effect == Effect.None })
+        {
+            KeyEvent[] rest = [.. kept.Where(entry => !isObscure(entry))];
+            kept = rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest)) ? rest : kept;
+        }
+
+        for (int size = Math.Max(1, kept.Length / 2); ; size /= 2)
+        {
+            bool changed = false;
+            for (int from = 0; from < kept.Length;)
+            {
+                if (IsTimeUp)
+                {
+                    return (kept, false);
+                }
+
+                int to = Math.Min(kept.Length, from + size);
+                KeyEvent[] rest = [.. kept[..from], .. kept[to..]];
+                if (rest.Length > 0 && IsBad(rest, Others(all, rest)))
+                {
+                    kept = rest;
+                    changed = true;
+                }
+                else
+                {
+                    from = to;
+                }
+            }
+
+            if (size == 1 && !changed)
+            {
+                return (kept, true);
+            }
+
+            size = size == 1 ? 2 : size;
+        }
+    }
+
+    /// <summary>The operations that were left out but may have mattered: those sent before the piece ended.</summary>
+    private static IEnumerable<KeyEvent> Others(KeyEvent[] all, KeyEvent[] kept)
+    {
+        HashSet<Operation> sources = new(kept.Select(entry => entry.Source), ReferenceEqualityComparer.Instance);
+        return all.Where(entry => !sources.Contains(entry.Source));
+    }
+
+    private bool IsBad(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others) => IsBad(kept, others, out _, out _);
+
+    private bool IsBad(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others, out string? reason, out LinearizationSearch? search)
+    {
+        search = null;
+        KeyFacts facts = KeyFacts.Of(key, [.. kept, .. others.Select(entry => entry.Weakened()).OfType<KeyEvent>()]);
+        reason = facts.Contradiction?.Title;
+        if (reason is not null)
+        {
+            return true;
+        }
+
+        SearchProblem problem = SearchProblem.Of(facts, facts.Events);
+        if (problem.ShowsTheFuture)
+        {
+            reason = "an answer shows something that had not been sent yet";
+            return true;
+        }
+
+        search = new LinearizationSearch(problem,
+            new SearchLimits(options.MaxShrinkSteps, options.MaxMemoryBytes, () => IsTimeUp && options.ShrinkTimeout > TimeSpan.Zero));
+        return search.Run() == SearchEnd.None;
+    }
+
+    private Violation Describe(KeyEvent[] kept, KeyEvent[] all, bool isShortest)
+    {
+        for (int i = 0; i < kept.Length && isShortest; i++)
+        {
+            KeyEvent[] blank = [.. kept[..i], kept[i] with { Floor = Floor.None }, .. kept[(i + 1)..]];
+            kept = kept[i].Floor.By is not null && IsBad(blank, Others(all, blank)) ? blank : kept;
+        }
+
+        IsBad(kept, Others(all, kept), out string? reason, out LinearizationSearch? search);
+        Operation[] piece = [.. kept.Where(entry => entry.IsCertain || entry.Source.Outcome == OperationOutcome.Unknown)
+            .SelectMany(entry => entry.Floor.By is { } told ? [told, entry.Source] : new[] { entry.Source })
+            .Distinct<Operation>(ReferenceEqualityComparer.Instance).OrderBy(operation => operation.InvokedAt)];
+        string title = $"No order explains {(piece.Length == 1 ? "this operation" : $"these {piece.Length} operations")} on '{Wording.Short(key)}'";
+        List<string> sentences = [.. piece.Take(DeadEnd.MaxOrder).Select(operation => OperationFormatter.Describe(operation, options.UnitsPerSecond, key))];
+        if (piece.Length > DeadEnd.MaxOrder)
+        {
+            sentences.Add($"And {piece.Length - DeadEnd.MaxOrder} more.");
+        }
+
+        sentences.Add(title + ".");
+        if (reason is not null)
+        {
+            sentences.Add(OperationFormatter.Capitalised(reason) + ".");
+        }
+
+        if (search?.Furthest is { Next.Count: > 0 } furthest)
+        {
+            sentences.Add(WhyNot(furthest, search));
+        }
+
+        return new Violation(key, title, piece, sentences, isShortest);
+    }
+
+    private string WhyNot(DeadEnd end, LinearizationSearch search)
+    {
+        string state = end.State.Value switch
+        {
+            SearchState.Absent => "the key does not exist",
+            SearchState.Unseen => "the key holds a value that nobody saw",
+            _ => $"the key holds '{OperationFormatter.Short(search.ValueOf(end.State.Value))}'",
+        };
+        string awaited = end.Awaited.Count == 0 ? string.Empty : $", which {Describe(end.Awaited[0])} has yet to see";
+        string before = end.Placed.Count == 0
+            ? string.Empty : $" ({string.Join(", ", end.Placed.Select(entry => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)}"))})";
+        return $"The longest order explains {end.Depth} of them{before}. Then {state}{awaited}, and none of the operations that must come next "
+            + $"fits: {string.Join("; or ", end.Next.Take(4).Select(Describe))}.";
+    }
+
+    private string Describe(KeyEvent entry) => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)} ({OperationFormatter.Result(entry.Source, key)})";
+}

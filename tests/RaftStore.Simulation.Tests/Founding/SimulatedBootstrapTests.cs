@@ -1,0 +1,92 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Network;
+
+namespace RaftStore.Simulation.Tests.SimulatedBootstrap;
+
+/// <summary>Clusters founded by discovery, each with a very short run afterwards.</summary>
+[Trait("Speed", "Slow")]
+public sealed class SimulatedBootstrapTests
+{
+    private const ulong Seeds = 100;
+
+    /// <summary>Random faults are rare here, so that many machines get as far as founding. Other faults are timed to hit them there.</summary>
+    private static readonly DiscoveryFaults Hard = new()
+    {
+        Spares = 3,
+        MaxStartLateMs = 2_000,
+        NameMissingPerMille = 50,
+        NameStalePerMille = 50,
+        NameFailedPerMille = 50,
+        MaxNameLateMs = 200,
+        CutEveryMs = 20_000,
+        CrashEveryMs = 20_000,
+        WipeEveryMs = 20_000,
+        FaultyMs = 10_000,
+    };
+
+    [Fact]
+    public void SimulatedBootstrap_AllFaults_EndsWithOneCluster()
+    {
+        SortedDictionary<string, long> seen = RunAll(Hard);
+
+        Assert.Equal((long)Seeds, seen["cluster founded by discovery"]);
+        foreach (string situation in (string[])["founder lost power while founding", "founder resumed its founding",
+            "founder's disk lost while founding", "founder's disk lost before its cluster was formed", "machine joined by discovery"])
+        {
+            Assert.True(seen.GetValueOrDefault(situation) > 0, $"'{situation}' never occurred");
+        }
+    }
+
+    [Fact]
+    public void SimulatedBootstrap_SplitNames_TwoClustersOnlyIfNeverMet()
+    {
+        SortedDictionary<string,
+            long> seen = RunAll(Hard with { NameShowsHalves = true, NameStalePerMille = 0, CrashEveryMs = 0, WipeEveryMs = 0, CutEveryMs = 0 });
+
+        Assert.True(seen.GetValueOrDefault("two clusters founded by machines that never met") > 0, "no two clusters were founded");
+        Assert.Equal(0, seen.GetValueOrDefault("stuck founding abandoned by an operator"));
+    }
+
+    // Without obstacles it takes two rounds of the search, plus the formation itself.
+    [Fact]
+    public void SimulatedBootstrap_NoFaults_TakesSeconds()
+    {
+        List<string> story = [];
+        FaultProfile profile = FaultProfile.Draw(1) with { Machines = 3, Network = NetworkFaults.None, Discovery = new DiscoveryFaults { FaultyMs = 5_000 } };
+
+        Assert.Null(Simulator.Run(1, profile, faultyMs: 0, story.Add).Failure);
+
+        string founded = Assert.Single(story, line => line.Contains(" is founded by n1, n2, n3, out of 3 ", StringComparison.Ordinal));
+        Assert.InRange(double.Parse(founded.AsSpan(0, 10), CultureInfo.InvariantCulture), 0, 5_000);
+    }
+
+    private static SortedDictionary<string, long> RunAll(DiscoveryFaults faults)
+    {
+        ConcurrentBag<SimulationResult> results = [];
+        ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
+        Parallel.For(1L, (long)Seeds + 1, perCore, seed =>
+        {
+            FaultProfile drawn = FaultProfile.Draw((ulong)seed);
+            FaultProfile profile = drawn with
+            {
+                Machines = 2 + (int)(seed % 3),
+                MembershipEveryMs = 1_000,
+                FalsifiesHashes = false,
+                CorruptsState = false,
+                Discovery = faults
+            };
+            results.Add(Simulator.Run((ulong)seed, profile, faultyMs: 0));
+        });
+
+        Assert.Equal([], results.Where(result => result.Failure is not null).OrderBy(result => result.Seed).Select(result => result.Failure));
+        SortedDictionary<string, long> seen = new(StringComparer.Ordinal);
+        foreach ((string name, long times) in results.SelectMany(result => result.CoverageHits))
+        {
+            seen[name] = seen.GetValueOrDefault(name) + times;
+        }
+
+        return seen;
+    }
+}
