@@ -1,9 +1,9 @@
 namespace RaftStore.Simulation;
 
-/// <summary>Rare situations that the faults should cause.</summary>
+/// <summary>The coverage points: rare situations that the faults should cause.</summary>
 public static class CoveragePoints
 {
-    /// <summary>This many runs meet all of them, with any seeds; fewer may miss some by chance.</summary>
+    /// <summary>This many runs reach all points, with any seeds; fewer may miss some by chance.</summary>
     public const ulong MinSeeds = 1000;
 
     private static readonly string[] OfDisksAndStates =
@@ -92,7 +92,7 @@ public static class CoveragePoints
         "spare machine left out of the founding",
         "stale address returned",
         "uncommitted change reverted",
-        "wiped founder refused",
+        "wiped initial member refused",
         "wiped node refused",
     ];
 
@@ -137,7 +137,7 @@ public static class CoveragePoints
         "pre-vote refused",
         "process killed",
         "process paused",
-        "pump checked its inputs while applying",
+        "event loop checked its inputs while applying",
         "read answered at its minimum revision",
         "repeated write returned its first result",
         "transfer failed and cleared",
@@ -165,6 +165,6 @@ public static class CoveragePoints
         "watch waited for a node that was behind it",
     ];
 
-    /// <summary>Situations that must occur in a batch of runs. If one is missing, the faults do not have their intended effect.</summary>
+    /// <summary>The points that must be reached in a batch of runs. If one is missing, the faults do not have their intended effect.</summary>
     public static IReadOnlyList<string> Expected { get; } = [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModelAndWatches];
 }

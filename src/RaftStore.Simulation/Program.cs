@@ -1,10 +1,9 @@
 using System.Globalization;
 using RaftStore.Simulation;
 
-// Usage: RaftStore.Simulation --seed S   prints the story of one run
-//        RaftStore.Simulation [--seeds N] [--first F]   runs many seeds and reports the failures
-//        RaftStore.Simulation --until-failure S|S-S …   runs these seeds one by one, and stops at the first failure; for scripts/mutants.sh
-//        RaftStore.Simulation --speed   measures how fast three nodes are simulated
+// Usage: RaftStore.Simulation --seed S   prints the trace of one run RaftStore.Simulation [--seeds N] [--first F]   runs many seeds and reports the failures
+// RaftStore.Simulation --until-failure S|S-S …   runs these seeds one by one, and stops at the first failure; for scripts/mutants.sh RaftStore.Simulation
+// --speed   measures how fast three nodes are simulated
 
 const ulong DefaultRuns = 2000;
 switch (args)

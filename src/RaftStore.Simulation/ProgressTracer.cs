@@ -3,7 +3,7 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation;
 
-/// <summary>Reports the cluster's progress once per virtual second, so that the story shows more than faults.</summary>
+/// <summary>Reports the cluster's progress once per virtual second, so that the trace shows more than faults.</summary>
 internal sealed class ProgressTracer(World world, Workload workload)
 {
     private const long EveryUs = 1_000_000;

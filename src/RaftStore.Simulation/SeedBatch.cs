@@ -9,10 +9,10 @@ public static class SeedBatch
     private const int ProgressEvery = 20;
 
     /// <summary>Runs <paramref name="count"/> seeds, starting with <paramref name="first"/>, on all cores, with one thread per run.</summary>
-    /// <param name="output">Receives the broken rules, how often each rare situation occurred, and the verdict as the last line.</param>
+    /// <param name="output">Receives the broken rules, how often each coverage point was reached, and the verdict as the last line.</param>
     /// <param name="progress">Receives a line from time to time.</param>
     /// <param name="replay">The command that replays a seed; the seed is appended to it.</param>
-    /// <returns>0, or 6 if a seed broke a rule, or if <see cref="CoveragePoints.MinSeeds"/> or more runs never met a situation that they should have.</returns>
+    /// <returns>0, or 6 if a seed broke a rule, or if <see cref="CoveragePoints.MinSeeds"/> or more runs never reached a coverage point.</returns>
     /// <exception cref="ArgumentOutOfRangeException">There are no such seeds.</exception>
     /// <exception cref="OperationCanceledException">The runs were cancelled, and those in progress have ended.</exception>
     public static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, CancellationToken cancellationToken = default)

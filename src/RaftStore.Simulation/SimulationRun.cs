@@ -58,22 +58,22 @@ internal sealed class SimulationRun : World
         }
 
         Found(InitialCluster.Create(Enumerable.Range(1, profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
-        foreach (Member founder in Founders.Voters)
+        foreach (Member member in InitialMembers.Voters)
         {
-            AddMachine(founder.Name);
+            AddMachine(member.Name);
         }
     }
 
     public WorkloadCounts Counts => _workload.Counts;
 
-    /// <summary>Runs both phases, after the founding if there is one.</summary>
+    /// <summary>Runs both phases, after the bootstrap if there is one.</summary>
     /// <param name="faultyMs">Length of the first phase in virtual milliseconds.</param>
     public void Run(long faultyMs)
     {
         _bootstrap?.Run(RunUntil);
-        foreach (Member founder in _bootstrap is null ? Founders.Voters : [])
+        foreach (Member member in _bootstrap is null ? InitialMembers.Voters : [])
         {
-            Admit(Machines[(int)founder.Id.Value - 1], new NodeIdentity(Cluster, founder.Id, founder.Name, BootstrapPhase.Formed, Founders));
+            Admit(Machines[(int)member.Id.Value - 1], new NodeIdentity(Cluster, member.Id, member.Name, BootstrapPhase.Formed, InitialMembers));
         }
 
         _workload.Start();
@@ -184,7 +184,7 @@ internal sealed class SimulationRun : World
 
         foreach (Member learner in members.Learners)
         {
-            if (learner.PromotesItself && Machine(learner.Id) is { MayRun: true })
+            if (learner.AutoPromote && Machine(learner.Id) is { MayRun: true })
             {
                 return $"learner {learner.Id} is not promoted";
             }

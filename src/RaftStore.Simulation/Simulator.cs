@@ -9,9 +9,9 @@ namespace RaftStore.Simulation;
 /// <param name="TraceHash">Equal for equal runs, in any process.</param>
 /// <param name="Profile">The faults that the seed drew.</param>
 /// <param name="Counts">How the clients' requests ended.</param>
-/// <param name="CoverageHits">How often each rare situation occurred.</param>
+/// <param name="CoverageHits">How often each coverage point was reached.</param>
 /// <param name="VirtualMs">The length of the run in virtual milliseconds.</param>
-/// <param name="Failure">The broken rule and the end of the story; null if all rules held.</param>
+/// <param name="Failure">The broken rule and the end of the trace; null if all rules held.</param>
 public sealed record SimulationResult(ulong Seed, string TraceHash, FaultProfile Profile, WorkloadCounts Counts, IReadOnlyDictionary<string,
     long> CoverageHits, long VirtualMs, string? Failure)
 {
@@ -26,7 +26,7 @@ public static class Simulator
     public const long DefaultFaultyMs = 15_000;
 
     /// <summary>Runs a seed to its end, or to the first broken rule. The same seed gives the same run in any process.</summary>
-    /// <param name="listener">Receives each line of the story as it happens.</param>
+    /// <param name="listener">Receives each line of the trace as it happens.</param>
     public static SimulationResult Run(ulong seed, long faultyMs = DefaultFaultyMs, Action<string>? listener = null)
         => Run(seed, FaultProfile.Draw(seed), faultyMs, listener);
 

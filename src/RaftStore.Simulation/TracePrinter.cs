@@ -8,7 +8,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation;
 
-/// <summary>Prints a run as a story that people can follow.</summary>
+/// <summary>Prints a run as a readable trace.</summary>
 public static class TracePrinter
 {
     /// <summary>Runs a seed and prints each event with its virtual time, then the verdict, and the trace hash as the last line.</summary>

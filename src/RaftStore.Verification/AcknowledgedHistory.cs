@@ -1,7 +1,7 @@
 namespace RaftStore.Verification;
 
-/// <summary>Records what clients were told and checks rules that must always hold: no acknowledged write is lost, and no read is older than an answer given
-/// before it began. Every answer names the store's revision, so the order can be checked without a search. Any thread may use it.</summary>
+/// <summary>Records what clients were told and checks rules that must always hold: no acknowledged write is lost, and no read is older than a response given
+/// before it began. Every response names the store's revision, so the order can be checked without a search. Any thread may use it.</summary>
 /// <remarks>It finds less than a search for a linearization would, but it never reports a false alarm.</remarks>
 public sealed class AcknowledgedHistory
 {
@@ -23,7 +23,7 @@ public sealed class AcknowledgedHistory
     }
 
     /// <summary>Call this just before sending a request.</summary>
-    /// <returns>The highest revision in any answer so far; the request must not be older than that.</returns>
+    /// <returns>The highest revision in any response so far; the request must not be older than that.</returns>
     public long Begin()
     {
         lock (_lock)
@@ -34,7 +34,7 @@ public sealed class AcknowledgedHistory
 
     /// <summary>A write was acknowledged.</summary>
     /// <param name="value">The written value, unique among all writes; null for a delete.</param>
-    /// <param name="revision">The revision in the answer.</param>
+    /// <param name="revision">The revision in the response.</param>
     /// <param name="begun">The result of <see cref="Begin"/> before the request was sent.</param>
     public void WriteAcknowledged(string key, string? value, long revision, long begun)
     {
@@ -57,7 +57,7 @@ public sealed class AcknowledgedHistory
     /// <summary>A linearizable read was answered.</summary>
     /// <param name="value">The returned value; null if the key did not exist.</param>
     /// <param name="modRevision">The revision of that value; 0 if the key did not exist.</param>
-    /// <param name="storeRevision">The store's revision in the answer.</param>
+    /// <param name="storeRevision">The store's revision in the response.</param>
     /// <param name="begun">The result of <see cref="Begin"/> before the request was sent.</param>
     public void ReadCompleted(string key, string? value, long modRevision, long storeRevision, long begun)
     {
@@ -97,7 +97,7 @@ public sealed class AcknowledgedHistory
     {
         foreach (Write write in _writes)
         {
-            // A delete of a missing key creates no revision, so its answer may repeat the previous one.
+            // A delete of a missing key creates no revision, so its response may repeat the previous one.
             if (write.Revision >= 0 && (write.Value is null ? write.Revision < write.Begun : write.Revision <= write.Begun))
             {
                 violations.Add(

@@ -14,10 +14,10 @@ public sealed record CheckOptions
     /// speed.</summary>
     public TimeSpan Time { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>How long shortening one violation may take. Zero leaves it as found.</summary>
+    /// <summary>How long shrinking one violation may take. Zero leaves it as found.</summary>
     public TimeSpan ShrinkTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
-    /// <summary>Maximum steps of one attempt at shortening.</summary>
+    /// <summary>Maximum steps of one attempt at shrinking.</summary>
     public long MaxShrinkSteps { get; init; } = 2_000_000;
 
     /// <summary>Maximum number of reported violations.</summary>

@@ -5,10 +5,10 @@ namespace RaftStore.Verification;
 /// <summary>The outcome of a check.</summary>
 public enum Verdict
 {
-    /// <summary>One order explains every answer.</summary>
+    /// <summary>One order explains every response.</summary>
     Linearizable,
 
-    /// <summary>No order explains every answer.</summary>
+    /// <summary>No order explains every response.</summary>
     NotLinearizable,
 
     /// <summary>No fault was found, but the search gave up on at least one key.</summary>
@@ -39,7 +39,7 @@ public sealed record CheckResult(
 /// <param name="Title">What is wrong, in one sentence.</param>
 /// <param name="Piece">The operations that cannot all be right, ordered by the time they were sent.</param>
 /// <param name="Sentences">One sentence per operation, and then the reason why no order explains them.</param>
-/// <param name="IsShortest">True if every operation in the piece is needed. False if the time for shortening ran out.</param>
+/// <param name="IsShortest">True if every operation in the piece is needed. False if the time for shrinking ran out.</param>
 public sealed record Violation(string Key, string Title, IReadOnlyList<Operation> Piece, IReadOnlyList<string> Sentences, bool IsShortest)
 {
     /// <summary>The whole text, one sentence per line.</summary>

@@ -5,12 +5,12 @@ using RaftStore.Verification.Search;
 
 namespace RaftStore.Verification;
 
-/// <summary>Makes a bad history of one key as short as possible, so that people can see what is wrong.</summary>
+/// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
 /// <remarks>
 /// An operation that is left out is not forgotten but treated as unknown: a read then proves nothing, and a write may have taken effect at any time after it
 /// was sent, or never. Any order that explained the whole history would also explain the rest. So a piece that cannot be explained proves by itself that the
-/// history cannot be either. Shortening has three steps. It finds the earliest end at which the history is already bad, then the latest start, and then
-/// leaves out every group of operations that it can, halving the groups down to single operations.
+/// history cannot be either. Shrinking has three steps. It finds the earliest end at which the history is already bad, then the latest start, and then leaves
+/// out every group of operations that it can, halving the groups down to single operations.
 /// </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
@@ -64,7 +64,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return byEnd[low..];
     }
 
-    /// <summary>Drops the rule that an operation must come after earlier answers about any key, if the piece is bad without it.</summary>
+    /// <summary>Drops the rule that an operation must come after earlier responses about any key, if the piece is bad without it.</summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = Floor.None })];

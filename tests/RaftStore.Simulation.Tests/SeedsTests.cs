@@ -40,7 +40,7 @@ public sealed class SeedsTests
     [Fact]
     public void Seed30427_EntriesReplacedBeforeDurable_AreNotAcknowledged() => Assert.Null(Simulator.Run(30427).Failure);
 
-    // A forwarded request came twice, the second time after the first had succeeded but before its answer arrived. The second answer, that the name was
+    // A forwarded request came twice, the second time after the first had succeeded but before its response arrived. The second answer, that the name was
     // taken, overtook it.
     [Fact]
     public void Seed1839_AddRequestRepeated_IsNotReportedAsFailed() => Assert.Null(Simulator.Run(1839).Failure);

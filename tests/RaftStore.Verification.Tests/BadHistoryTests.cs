@@ -123,7 +123,7 @@ public sealed class BadHistoryTests
     [Fact]
     public void TwoRanges_SeeWritesInOppositeOrders_AreFound()
     {
-        // For each key alone, both answers are right. Only the revisions show that they contradict each other.
+        // For each key alone, both responses are right. Only the revisions show that they contradict each other.
         CheckResult result = Check(
             Put(1, "a", "1", 0, 20, 1),
             Put(2, "b", "2", 0, 20, 2),

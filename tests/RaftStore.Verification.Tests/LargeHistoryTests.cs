@@ -24,7 +24,7 @@ public sealed class LargeHistoryTests(ITestOutputHelper output)
         CheckOptions options = new() { MaxSteps = 100_000 };
         Assert.Equal(Verdict.Linearizable, LinearizabilityChecker.Check(history, options).Verdict);
 
-        // The wrong answer comes last, so the checker has to try every possible order of the operations before it.
+        // The wrong response comes last, so the checker has to try every possible order of the operations before it.
         history.AddRange([Put(1, "k", "c", 910, 911), Get(2, "k", null, 950, 960)]);
         CheckResult result = LinearizabilityChecker.Check(history, options);
         Assert.Equal(Verdict.NotLinearizable, result.Verdict);

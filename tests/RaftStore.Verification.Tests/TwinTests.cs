@@ -3,7 +3,7 @@ using RaftStore.Verification.Tests.Support;
 
 namespace RaftStore.Verification.Tests;
 
-/// <summary>Compares the checker with the definition, on thousands of tiny histories; about half of them contain a false answer.</summary>
+/// <summary>Compares the checker with the definition, on thousands of tiny histories; about half of them contain a false response.</summary>
 [Trait("Speed", "Slow")]
 public sealed class TwinTests
 {

@@ -7,7 +7,7 @@ using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Rules for machines that found a cluster and know only a DNS name and the number of founders, one sentence each.</summary>
+/// <summary>Invariants of machines that bootstrap a cluster and know only a DNS name and the number of initial members.</summary>
 internal sealed class BootstrapInvariants(World world)
 {
     /// <summary>A node may forget machines that it has not heard of for this long, in microseconds; clocks run fast.</summary>
@@ -18,7 +18,7 @@ internal sealed class BootstrapInvariants(World world)
     private readonly SortedDictionary<string, Moment> _firm = new(StringComparer.Ordinal);
     private readonly List<(string Caller, int CallerIncarnation, string Asked, int CalleeIncarnation, long AtUs)> _asks = [];
 
-    /// <summary>Called when a machine has settled on a list.</summary>
+    /// <summary>Called when a machine has chosen the initial members.</summary>
     public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Moment(node.Incarnation, world.Events.NowUs);
 
     /// <summary>Called when another machine asked a searching machine, which then knows the other one.</summary>
@@ -27,10 +27,10 @@ internal sealed class BootstrapInvariants(World world)
     /// <summary>Called when the disk of a machine is empty again.</summary>
     public void Wiped(BootstrappingNode node) => _durable.Remove(node.Name);
 
-    /// <summary>There are two clusters, so people wipe all disks of one at the same time.</summary>
+    /// <summary>There are two clusters, so an operator wipes all disks of one at the same time.</summary>
     public void GivenUp(ClusterId cluster) => _formed.Remove(cluster.Value);
 
-    /// <summary>A machine that joins has never founded.</summary>
+    /// <summary>A machine that joins must never have bootstrapped a cluster.</summary>
     public void Joins(BootstrappingNode node)
         => Require.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is founding a cluster");
 
@@ -58,7 +58,7 @@ internal sealed class BootstrapInvariants(World world)
         }
     }
 
-    /// <summary>Whether a cluster was ever formed on the disks of a majority of its founders.</summary>
+    /// <summary>Whether a cluster was ever formed on the disks of a majority of its initial members.</summary>
     public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out Bootstrapped? founded) && founded.HasMajority;
 
     private void CheckList(BootstrappingNode node, NodeIdentity identity)
@@ -70,7 +70,7 @@ internal sealed class BootstrapInvariants(World world)
         Require.That(
             list.Voters.Select(member => member.Id).Distinct().Count() == expected
                 && list.Voters.Select(member => member.PeerAddress).Distinct().Count() == expected,
-            $"two founders of {Describe(list)} share an id or an address");
+            $"two initial members of {Describe(list)} share an id or an address");
         Require.That(
             list.FindByName(node.Name) is { } self && self.Id == identity.Node && self.PeerAddress == node.Machine.Address && identity.Name == node.Name,
             $"the disk of {node.Name} says name {identity.Name} and id {identity.Node}, which do not match {Describe(list)}");
@@ -84,7 +84,7 @@ internal sealed class BootstrapInvariants(World world)
         }
 
         Require.That(InitialCluster.AreEqual(founded.List, identity.InitialMembers),
-            $"cluster {identity.Cluster} has the founders {Describe(founded.List)}, but {name} has {Describe(identity.InitialMembers)}");
+            $"cluster {identity.Cluster} has the initial members {Describe(founded.List)}, but {name} has {Describe(identity.InitialMembers)}");
         founded.Formed.Add(name);
         if (founded.HasMajority)
         {
@@ -95,7 +95,7 @@ internal sealed class BootstrapInvariants(World world)
         }
     }
 
-    // Two clusters may be founded only if none of the machines could know of another's list.
+    // Two clusters may be bootstrapped only if none of the machines could know of another's list.
     private void CheckApart(Bootstrapped one, Bootstrapped other)
     {
         Require.That(

@@ -6,18 +6,18 @@ using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Crashes machines that have no cluster yet, wipes their disks, and cuts the links between them, until the founding is healed.</summary>
+/// <summary>Crashes machines that have no cluster yet, wipes their disks, and cuts the links between them, until the bootstrap is healed.</summary>
 internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
 {
     private const long MaxCutUs = 4_000_000;
 
-    /// <summary>The approximate duration of a founding step, in microseconds.</summary>
+    /// <summary>The approximate duration of a bootstrap step, in microseconds.</summary>
     private const long MaxSoonUs = 30_000;
 
-    /// <summary>The approximate number of disk operations of one machine's founding; power cuts are drawn from this range.</summary>
+    /// <summary>The approximate number of disk operations of one machine's bootstrap; power cuts are drawn from this range.</summary>
     private const int MaxOperations = 30;
 
-    /// <summary>With at least this many founders, one of them may be lost together with its confirmation: the rest is a majority.</summary>
+    /// <summary>With at least this many initial members, one of them may be lost together with its confirmation: the rest is a majority.</summary>
     private const int MinMembersToLoseOne = 3;
 
     private readonly RandomStream _random = new(world.Seed, "nemesis of the founding");
@@ -30,7 +30,7 @@ internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap
         Every(faults.WipeEveryMs, () => Wipe(Any()));
     }
 
-    /// <summary>Called when a machine has advanced in its founding. Faults can now hit states that last only a moment.</summary>
+    /// <summary>Called when a machine has advanced in its bootstrap. Faults can now hit states that last only a moment.</summary>
     public void Aim(BootstrappingNode node)
     {
         if (bootstrap.IsHealed)
@@ -108,7 +108,7 @@ internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap
                 bootstrap.RestartLater(victim);
                 break;
             default:
-                // In the middle of its next write.
+                // The power fails in the middle of the machine's next write.
                 victim.Machine.Disk.CutPowerAfter(_random.Between(1, MaxOperations));
                 break;
         }

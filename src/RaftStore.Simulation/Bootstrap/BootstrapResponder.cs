@@ -7,22 +7,22 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Answers non-members on a machine's peer port, with the product's own handshakes, sightings and formation messages. A question or an answer
-/// consists of a length, the handshake message, and the rest.</summary>
+/// <summary>Answers non-members on a machine's peer port, with the product's own handshake, probe and bootstrap messages. A request or a response consists of a
+/// length, the handshake message, and the rest.</summary>
 /// <param name="self">The machine's identity.</param>
-/// <param name="course">The machine's founding course.</param>
+/// <param name="course">The machine's bootstrap state.</param>
 internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState course)
 {
-    /// <summary>Answers other founders; null while there is nothing to found.</summary>
+    /// <summary>Answers other initial members; null while this machine is not bootstrapping.</summary>
     public BootstrapProtocol? Formation { get; set; }
 
-    /// <summary>Builds the question "who is there?".</summary>
+    /// <summary>Builds a probe request, which asks for a node's identity.</summary>
     public byte[] Inquiry() => Pack(HandshakeRules.CreateProbe(self), []);
 
-    /// <summary>Builds this founder's status report for another founder.</summary>
+    /// <summary>Builds this initial member's status report for another initial member.</summary>
     public byte[] StatusFor(string founder) => Pack(HandshakeRules.CreateBootstrapRequest(self, founder), BootstrapCodec.Encode(Formation!.StatusFor(founder)));
 
-    /// <summary>Reads the identity of the node at an address from its answer to an inquiry.</summary>
+    /// <summary>Reads the identity of the node at an address from its response to a probe.</summary>
     public static ProbeResult ReadPeerInfo(string address, byte[]? response)
     {
         if (response is null)
@@ -40,10 +40,10 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState cours
         }
     }
 
-    /// <summary>True for the question "who is there?".</summary>
+    /// <summary>True for a probe request.</summary>
     public static bool IsProbe(byte[] request) => ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out _)) is { Channel: HandshakeChannel.Probe };
 
-    /// <summary>Builds a founder's answer; null if it refuses.</summary>
+    /// <summary>Builds an initial member's response; null if it refuses.</summary>
     public BootstrapStatus? ReadStatus(string founder, byte[] response)
     {
         try
@@ -58,12 +58,12 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState cours
         }
     }
 
-    /// <summary>Builds the answer to a question.</summary>
-    /// <param name="request">The question.</param>
+    /// <summary>Builds the response to a request.</summary>
+    /// <param name="request">The request.</param>
     /// <param name="member">The member that the machine is; null if none yet.</param>
     /// <param name="members">The members that it then knows.</param>
     /// <param name="nowMs">The machine's monotonic time.</param>
-    /// <param name="take">Receives a founder's message; returns false if that ended the process.</param>
+    /// <param name="take">Receives an initial member's message; returns false if that ended the process.</param>
     public byte[]? Answer(byte[] request, PeerIdentity? member, Configuration? members, long nowMs, Func<BootstrapStatus, bool> take)
     {
         HandshakeRequest hello = ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out byte[] rest))

@@ -13,8 +13,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>A machine that starts with an empty disk and knows only a DNS name and the number of founders, until it belongs to a cluster. It runs the
-/// product's own search, founding course and formation, as a server does.</summary>
+/// <summary>A machine that starts with an empty disk and knows only a DNS name and the number of initial members, until it belongs to a cluster. It runs the
+/// product's own discovery and bootstrap, as a server does.</summary>
 internal sealed class BootstrappingNode
 {
     /// <summary>The time between two search rounds, in microseconds.</summary>
@@ -24,7 +24,7 @@ internal sealed class BootstrappingNode
     /// <summary>How long one node may take to answer, in microseconds.</summary>
     private const long ResponseTimeoutUs = 2_000_000;
 
-    /// <summary>The time between two exchanges with a founder, without a change and after one, in microseconds.</summary>
+    /// <summary>The time between two exchanges with an initial member, without a change and after one, in microseconds.</summary>
     private const long ExchangeUs = 250_000;
     private const long MaxChangedUs = 5_000;
 
@@ -51,7 +51,7 @@ internal sealed class BootstrappingNode
 
     public string Name => Machine.Name;
 
-    /// <summary>Counts the process's lives.</summary>
+    /// <summary>Counts the starts and ends of the process.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>True while its process runs and belongs to no cluster.</summary>
@@ -63,7 +63,7 @@ internal sealed class BootstrappingNode
     /// <summary>True once it belongs to the cluster.</summary>
     public bool IsOver => !Machine.Id.IsNone;
 
-    /// <summary>True while it is founding a cluster, durably or not.</summary>
+    /// <summary>True while it is bootstrapping a cluster, durably or not.</summary>
     public bool IsBootstrapping => IsUp && _responder is { Formation: not null };
 
     /// <summary>True while it is searching and no list is on its disk. While this is true, it remembers every machine that asks it.</summary>
@@ -131,7 +131,7 @@ internal sealed class BootstrappingNode
         Machine = machine;
     }
 
-    /// <summary>It has the cluster's identity, and runs as a member from now on.</summary>
+    /// <summary>The machine has the cluster's identity, and runs as a member from now on.</summary>
     public void Admit(NodeIdentity identity)
     {
         End();
@@ -139,7 +139,7 @@ internal sealed class BootstrappingNode
         _world.AddInitialMember(Machine, identity);
     }
 
-    /// <summary>Answers a question to this machine.</summary>
+    /// <summary>Answers a request to this machine.</summary>
     public byte[]? Answer(byte[] request)
     {
         if (!IsUp || _responder is not { } responder)
@@ -187,7 +187,7 @@ internal sealed class BootstrappingNode
         _detail = "";
     }
 
-    // An action of a process may end it.
+    // Runs an action that may end the process.
     private void Guard(Action act)
     {
         try
@@ -205,7 +205,7 @@ internal sealed class BootstrappingNode
         }
     }
 
-    /// <summary>Schedules an action for later in this life of the process.</summary>
+    /// <summary>Schedules an action for later in this incarnation of the process.</summary>
     private void In(long delayUs, Action happen)
     {
         int incarnation = Incarnation;

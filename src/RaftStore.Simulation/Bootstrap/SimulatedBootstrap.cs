@@ -12,16 +12,16 @@ using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Forms a run's cluster by discovery: machines with empty disks find each other through a name, some of them found a cluster, and the others join.
-/// The rest of the run begins once a majority of the founders is formed; the remaining machines continue in parallel.</summary>
+/// <summary>Bootstraps a run's cluster by discovery: machines with empty disks find each other through a name, some of them bootstrap a cluster, and the others
+/// join. The rest of the run begins once a majority of the initial members is formed; the remaining machines continue in parallel.</summary>
 internal sealed class SimulatedBootstrap
 {
-    /// <summary>How long it may take to form a cluster, in microseconds, once every machine runs, every frame arrives and every DNS answer is right.
-    /// A few rounds of a second each are enough. The rest is for the case that two lists are on disks but neither can be founded any more, so that people
+    /// <summary>How long it may take to form a cluster, in microseconds, once every machine runs, every frame arrives and every DNS response is right. A few
+    /// rounds of a second each are enough. The rest is for the case that two lists are on disks but neither can be bootstrapped any more, so that an operator
     /// must give them up.</summary>
     private const long MaxHealedUs = 45_000_000;
 
-    /// <summary>How often people look after stuck machines, and how long they wait before the first time, in microseconds.</summary>
+    /// <summary>How often operators check on stuck machines, and how long they wait before the first time, in microseconds.</summary>
     private const long LookUs = 5_000_000;
     private const long StuckUs = 20_000_000;
 
@@ -68,7 +68,7 @@ internal sealed class SimulatedBootstrap
     /// <summary>True once there is a cluster.</summary>
     public bool IsBootstrapped { get; private set; }
 
-    /// <summary>True once nothing hinders the founding any more.</summary>
+    /// <summary>True once nothing hinders the bootstrap any more.</summary>
     public bool IsHealed { get; private set; }
 
     /// <summary>True once every machine is, or was, a member of the cluster.</summary>
@@ -77,7 +77,7 @@ internal sealed class SimulatedBootstrap
     /// <summary>The URL where clients reach a machine.</summary>
     public static string ClientAddressOf(SimulatedMachine machine) => $"http://{machine.Address}";
 
-    /// <summary>Runs until a cluster has formed.</summary>
+    /// <summary>Runs until a cluster has bootstrapped.</summary>
     /// <param name="runUntil">Runs the world until a condition is true.</param>
     public void Run(Action<Func<bool>> runUntil)
     {
@@ -103,7 +103,7 @@ internal sealed class SimulatedBootstrap
         _world.Coverage.Hit("spare machine left out of the founding", _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null));
     }
 
-    /// <summary>Removes all obstacles: every machine runs, and the name shows them all.</summary>
+    /// <summary>Ends all faults: every machine runs, and the name shows them all.</summary>
     public void Heal()
     {
         IsHealed = Names.IsRight = true;
@@ -121,7 +121,7 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    /// <summary>Sends a question to the machine at an address.</summary>
+    /// <summary>Sends a request to the machine at an address.</summary>
     public void Ask(BootstrappingNode caller, string address, byte[] request, long timeoutUs, Action<byte[]?> onResponse)
     {
         if (SimulatedDns.IsForeign(address))
@@ -136,7 +136,7 @@ internal sealed class SimulatedBootstrap
     /// <summary>Restarts a process after a while.</summary>
     public void RestartLater(BootstrappingNode node) => _world.Events.After(_random.Between(MinRestartUs, MaxRestartUs), node.Start);
 
-    /// <summary>Called when a machine has settled on a list and starts to found.</summary>
+    /// <summary>Called when a machine has chosen the initial members and starts to bootstrap.</summary>
     public void OnMembersChosen(BootstrappingNode node)
     {
         Rules.OnMembersChosen(node);
@@ -211,7 +211,8 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    // It had confirmed, and lost its disk before the others were formed. Its member is lost, and the machine must not return under that id.
+    // The machine had confirmed the bootstrap, and lost its disk before the others had finished. Its member is lost, and the machine must not return under that
+    // id.
     private void Lose(BootstrappingNode founder, NodeId member)
     {
         _world.Coverage.Hit("founder's disk lost before its cluster was formed");
@@ -247,7 +248,7 @@ internal sealed class SimulatedBootstrap
         return node.Answer(request);
     }
 
-    // What a running node tells founders that were away, and machines that are searching.
+    // What a running node tells initial members that were away, and machines that are searching.
     private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
     {
         if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)
@@ -273,7 +274,7 @@ internal sealed class SimulatedBootstrap
         return responder;
     }
 
-    // What the discovery documentation asks people to do: give up a founding that cannot finish, on every disk that holds it.
+    // What the discovery documentation asks operators to do: give up a bootstrap that cannot finish, on every disk that holds it.
     private void Look()
     {
         foreach (BootstrappingNode node in _nodes.Where(node => !node.IsOver && !node.Joins))

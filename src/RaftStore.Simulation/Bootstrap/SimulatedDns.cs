@@ -3,22 +3,22 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Simulates DNS for the machines: a single name that should return every machine. While the founding is hindered, answers lack some machines,
+/// <summary>Simulates DNS for the machines: a single name that should return every machine. While the bootstrap is hindered, answers lack some machines,
 /// include wrong ones, come late or do not come at all.</summary>
 internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults)
 {
     private const string Moved = "moved-";
     private const string ForeignAddress = "stranger-";
 
-    /// <summary>The minimum time for an answer, in microseconds.</summary>
+    /// <summary>The minimum time for a response, in microseconds.</summary>
     private const long MinResponseUs = 200;
 
     private readonly RandomStream _random = new(world.Seed, "names");
 
-    /// <summary>True once every answer is complete, correct and immediate.</summary>
+    /// <summary>True once every response is complete, correct and immediate.</summary>
     public bool IsRight { get; set; }
 
-    /// <summary>Looks up the name; the answer comes later.</summary>
+    /// <summary>Looks up the name; the response comes later.</summary>
     /// <param name="caller">The machine that asks.</param>
     /// <param name="onResponse">Receives the addresses, and the reason if there are none.</param>
     public void Ask(BootstrappingNode caller, Action<string[], string> onResponse)

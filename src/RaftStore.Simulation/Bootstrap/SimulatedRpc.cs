@@ -8,8 +8,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Carries questions and answers between machines that may not have an id yet. Each exchange is a short connection over a separate simulated
-/// network, which is as unreliable as the run's own. Machines are identified by their numbers.</summary>
+/// <summary>Carries requests and responses between machines that may not have an id yet. Each exchange is a short connection over a separate simulated network,
+/// which is as unreliable as the run's own. Machines are identified by their numbers.</summary>
 internal sealed class SimulatedRpc
 {
     /// <summary>How long until a lost part of a connection is sent again, in microseconds, as TCP does.</summary>
@@ -26,7 +26,7 @@ internal sealed class SimulatedRpc
 
     /// <summary>Creates the network.</summary>
     /// <param name="world">The run.</param>
-    /// <param name="serve">Answers a question at a machine, given the asker and the asker's current life; null for no answer.</param>
+    /// <param name="serve">Answers a request at a machine, given the caller and its incarnation; null for no response.</param>
     public SimulatedRpc(World world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
     {
         _world = world;
@@ -42,12 +42,12 @@ internal sealed class SimulatedRpc
     /// <summary>The network that carries the calls.</summary>
     public SimulatedNetwork Network { get; }
 
-    /// <summary>Asks a question.</summary>
+    /// <summary>Sends a request.</summary>
     /// <param name="caller">The machine that asks.</param>
     /// <param name="asked">The machine that is asked; null if there is none.</param>
-    /// <param name="request">The question.</param>
+    /// <param name="request">The request.</param>
     /// <param name="timeoutUs">When to give up, in microseconds from now.</param>
-    /// <param name="onResponse">Called exactly once, and never immediately: with the answer, or null if there is none.</param>
+    /// <param name="onResponse">Called exactly once, and never immediately: with the response, or null if there is none.</param>
     public void Ask(BootstrappingNode caller, SimulatedMachine? asked, byte[] request, long timeoutUs, Action<byte[]?> onResponse)
     {
         if (asked is null)
@@ -80,7 +80,7 @@ internal sealed class SimulatedRpc
         return new PeerFrame(frame, []);
     }
 
-    // As long as the asker is waiting for the answer.
+    // Retransmits as long as the caller waits for the response.
     private void Send(NodeId from, NodeId to, uint number, byte[] request)
     {
         if (_open.ContainsKey(number))

@@ -45,7 +45,7 @@ internal sealed class BackupClient
         }
     });
 
-    /// <summary>Called when a pump has run: checks for its answer.</summary>
+    /// <summary>Called after an iteration of a machine's event loop: checks for its response.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         if (machine != _machine)

@@ -8,7 +8,7 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>I11: records every client request and its outcome, to search for a single order that explains all answers. Requests with an unknown outcome may
+/// <summary>I11: records every client request and its outcome, to search for a single order that explains all responses. Requests with an unknown outcome may
 /// have taken effect or not.</summary>
 internal sealed class ClientHistory(World world)
 {
@@ -59,7 +59,7 @@ internal sealed class ClientHistory(World world)
     /// <summary>Records that the outcome of a write is unknown.</summary>
     public void Unknown(int client, long sentAt, SimulatedRequest request) => _operations.Add(Begun(client, sentAt, request));
 
-    /// <summary>Searches for an order that explains all answers.</summary>
+    /// <summary>Searches for an order that explains all responses.</summary>
     public void Check()
     {
         CheckResult result = LinearizabilityChecker.Check(_operations, Options);

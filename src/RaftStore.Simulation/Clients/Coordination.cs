@@ -11,13 +11,13 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Requests about leases, locks, fences, repeated writes and transactions, and what their answers must say. Each client has at most one lease and
+/// <summary>Requests about leases, locks, fences, repeated writes and transactions, and what their responses must say. Each client has at most one lease and
 /// one claim on the only lock. No other key than theirs is touched.</summary>
 internal sealed class Coordination(World world)
 {
     private const string Lock = ModelStore.LockName;
 
-    /// <summary>A clock that runs slow or fast may shorten a lease by this part of it, in the eyes of a perfect clock.</summary>
+    /// <summary>A clock that runs slow or fast may shorten a lease by this part of it, as measured by a perfect clock.</summary>
     private const double MaxClockError = 0.5;
 
     private readonly Dictionary<int, Client> _clients = [];
@@ -27,7 +27,7 @@ internal sealed class Coordination(World world)
     private long _fencedWith;
     private long _ids;
 
-    /// <summary>Other commands make another run of a seed. No seed that a test names for a past bug has this remainder.</summary>
+    /// <summary>Only some seeds nest transactions. The seeds of regression tests do not, so their runs stay the same.</summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>
@@ -59,7 +59,7 @@ internal sealed class Coordination(World world)
         };
     }
 
-    /// <summary>Checks an answer.</summary>
+    /// <summary>Checks a response.</summary>
     public void Answered(int number, SimulatedRequest request, KvResult result)
     {
         Client client = _clients[number];
@@ -84,7 +84,7 @@ internal sealed class Coordination(World world)
                 client.Lease = 0;
                 break;
             case "lock":
-                // A claim that waits is forgotten: its lease ends it.
+                // The client forgets a waiting claim, which ends with its lease.
                 client.Token = result.Version;
                 world.Coverage.Hit(result.Version == 0 ? "lock's queue joined" : "lock taken");
                 break;

@@ -1,9 +1,9 @@
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>An answer that has not arrived yet. It is polled and never awaited, because a continuation would run at a time chosen by another thread.</summary>
+/// <summary>A response that has not arrived yet. It is polled and never awaited, because a continuation would run at a time chosen by another thread.</summary>
 internal sealed class Pending<T>(ValueTask<T> task)
 {
-    /// <summary>True if the answer has arrived. Do not call this again after that.</summary>
+    /// <summary>True if the response has arrived. Do not call this again after that.</summary>
     public bool TryTake(out T response)
     {
         if (task is { IsCompleted: true, Result: var result })

@@ -131,7 +131,7 @@ internal sealed class SimulatedClient
         switch (request.Kind)
         {
             case RequestKind.ReadAtLeast:
-                // The answer may be out of date, but never older than what this client has already seen anywhere.
+                // The response may be out of date, but never older than what this client has already seen anywhere.
                 Require.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was answered at {revision}");
                 _begun = request.Revision;
                 _world.Coverage.Hit("read answered at its minimum revision");
@@ -255,7 +255,7 @@ internal sealed class SimulatedClient
 
     private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
-    // If the quarantine was lifted in the meantime, the request may have waited for the pump.
+    // If the quarantine was lifted in the meantime, the request may have waited for the event loop.
     private void CheckMayRespond(SimulatedRequest request)
         => Require.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
         $"{_machine!.Id} answers a request ({request.Kind}) that arrived while it was quarantined");

@@ -10,7 +10,7 @@ using RaftStore.Verification;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Clients that read and write a few keys through random machines, one request at a time each, and record the answers.</summary>
+/// <summary>Clients that read and write a few keys through random machines, one request at a time each, and record the responses.</summary>
 internal sealed class Workload
 {
     /// <summary>Written once in runs that corrupt a machine's state, and then only read, so that the false value stays.</summary>
@@ -43,13 +43,13 @@ internal sealed class Workload
 
     public ClusterInvariants Invariants { get; }
 
-    /// <summary>The answers that clients received.</summary>
+    /// <summary>The responses that clients received.</summary>
     public AcknowledgedHistory History { get; } = new();
 
     /// <summary>The same requests as a sequential history.</summary>
     public ClientHistory Operations { get; }
 
-    /// <summary>Leases, locks and the like.</summary>
+    /// <summary>The requests about leases, locks and sessions.</summary>
     public Coordination Coordination { get; }
 
     /// <summary>How the requests ended.</summary>
@@ -101,7 +101,7 @@ internal sealed class Workload
         waiting.ResponsesSeen = -1;
     }
 
-    /// <summary>Watchers read. The clients that wait for that machine and have an answer take it, in the order in which they asked.</summary>
+    /// <summary>Watchers read. The clients that wait for that machine and have a response take it, in the order in which they asked.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         foreach (SimulatedWatcher watcher in _watchers)
@@ -114,7 +114,7 @@ internal sealed class Workload
             return;
         }
 
-        // A client that asked since the last check may have been answered at once; the others only by a pump that counted it.
+        // A client that asked since the last check may have been answered at once; the others only by an event loop that counted it.
         Waiting waiting = _waiting[machine.Number];
         long responses = machine.Replica!.ResponseCount;
         if (waiting.ResponsesSeen != responses)
@@ -138,7 +138,7 @@ internal sealed class Workload
     public long DrawRetryUs() => _random.Between(0, MaxThinkUs);
 
     /// <summary>Draws when a client starts its next request, in microseconds.</summary>
-    /// <param name="dueUs">When its last request was due. If a rate is set, a late answer does not delay the next request.</param>
+    /// <param name="dueUs">When its last request was due. If a rate is set, a late response does not delay the next request.</param>
     public long DrawDueUs(long dueUs)
     {
         int perSecond = _world.Profile.OperationsPerSecond;
@@ -220,7 +220,7 @@ internal sealed class Workload
     /// <summary>Every watcher reads what is left. The cluster must have converged.</summary>
     public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));
 
-    /// <summary>Checks the answers that clients received.</summary>
+    /// <summary>Checks the responses that clients received.</summary>
     public void CheckHistory()
     {
         IReadOnlyList<string> violations = History.FindViolations();
@@ -251,7 +251,7 @@ internal sealed class Workload
     {
         public List<SimulatedClient> Clients { get; } = [];
 
-        /// <summary>How many answers its node had given at the last check; -1 if a client has asked since.</summary>
+        /// <summary>How many responses its node had given at the last check; -1 if a client has asked since.</summary>
         public long ResponsesSeen { get; set; } = -1;
     }
 }

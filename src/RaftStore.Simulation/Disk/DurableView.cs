@@ -7,7 +7,7 @@ internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
 {
     public IFile Open(string path, FileOpenMode mode) => mode != FileOpenMode.CreateNew && root.Find(path, durable: true) is SimulatedFile file
         ? new Handle(file)
-        : throw new StorageIoException("open", path, -1, SimulatedDisk.NoSuchFile, "no such file on the platter");
+        : throw new StorageIoException("open", path, -1, SimulatedDisk.NoSuchFile, "no such file on the disk");
 
     public bool FileExists(string path) => root.Find(path, durable: true) is SimulatedFile;
 
@@ -40,7 +40,7 @@ internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
 
     private List<string> List<T>(string directory) => (root.Find(directory, durable: true) as SimulatedDirectory)?.List<T>(durable: true) ?? [];
 
-    private static InvalidOperationException ReadOnly() => new("a platter can only be read");
+    private static InvalidOperationException ReadOnly() => new("a disk can only be read");
 
     private sealed class Handle(SimulatedFile file) : IFile
     {

@@ -1,6 +1,6 @@
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A directory in two versions: the names that programs see, and those on the platter. A name belongs to a <see cref="SimulatedFile"/> or a
+/// <summary>A directory in two versions: the names that programs see, and the durable ones. A name belongs to a <see cref="SimulatedFile"/> or a
 /// <see cref="SimulatedDirectory"/>.</summary>
 internal sealed class SimulatedDirectory
 {
@@ -45,7 +45,7 @@ internal sealed class SimulatedDirectory
         }
     }
 
-    /// <summary>Makes programs see what is on the platter, here and below.</summary>
+    /// <summary>Makes programs see what is durable, here and below.</summary>
     public void Forget()
     {
         Names.Clear();
@@ -56,7 +56,7 @@ internal sealed class SimulatedDirectory
         }
     }
 
-    /// <summary>Copies what is on the platter, or what programs see, here and below. All of it is on the copy's platter.</summary>
+    /// <summary>Copies what is durable, or what programs see, here and below. All of it is durable in the copy.</summary>
     public SimulatedDirectory Copy(bool durable, Dictionary<SimulatedFile, SimulatedFile> copies)
     {
         SimulatedDirectory copy = new();
@@ -102,7 +102,7 @@ internal sealed record NameChange(SimulatedDirectory? From, string Removed, Simu
         }
     }
 
-    /// <summary>Writes the change to the platter.</summary>
+    /// <summary>Makes the change durable.</summary>
     public void Keep()
     {
         From?.DurableNames.Remove(Removed);

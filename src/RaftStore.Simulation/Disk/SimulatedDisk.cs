@@ -10,9 +10,9 @@ public sealed class SimulatedPowerCutException : Exception
 {
 }
 
-/// <summary>A machine's disk in two versions: what programs see, and what is on the platter. <see cref="IFile.DataSync"/> brings data to the platter,
-/// <see cref="IFileSystem.SyncDirectory"/> brings names. At a power cut, a random draw decides for each unsynced sector and each unsynced change of a name
-/// whether it survives. A sector of 512 bytes is atomic. A failed sync does what Linux does: see <see cref="SimulatedFile.FailSync"/> and
+/// <summary>A machine's disk in two versions: what programs see, and what is durable. <see cref="IFile.DataSync"/> makes data durable,
+/// <see cref="IFileSystem.SyncDirectory"/> makes names durable. At a power cut, a random draw decides for each unsynced sector and each unsynced change of a
+/// name whether it survives. A sector of 512 bytes is atomic. A failed sync does what Linux does: see <see cref="SimulatedFile.FailSync"/> and
 /// <see cref="SyncDirectory"/>.</summary>
 public sealed class SimulatedDisk : IFileSystem
 {
@@ -98,7 +98,7 @@ public sealed class SimulatedDisk : IFileSystem
         IoErrors = 0;
     }
 
-    /// <summary>Copies the platter to a new disk: the result of the worst possible power cut now.</summary>
+    /// <summary>Copies the durable state to a new disk: the result of the worst possible power cut now.</summary>
     public SimulatedDisk CopyDurable()
     {
         SimulatedDisk copy = new(new RandomStream(0, "copy"));
@@ -127,7 +127,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>True once the file system fails every operation. It must be mounted again, and that ends the process.</summary>
     public bool HasGivenUp { get; private set; }
 
-    /// <summary>A number that changes whenever the platter's contents may have changed.</summary>
+    /// <summary>A number that changes whenever the durable image's contents may have changed.</summary>
     public long DurableVersion { get; private set; }
 
     /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. A file system that had given up is mounted
@@ -235,8 +235,8 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <inheritdoc/>
-    /// <remarks>If this fails, the file system cannot write its journal. It then refuses every change until it is mounted again, and returns to what is on
-    /// the platter.</remarks>
+    /// <remarks>If this fails, the file system cannot write its journal. It then refuses every change until it is mounted again, and returns to what is
+    /// durable.</remarks>
     public void SyncDirectory(string directory)
     {
         try

@@ -4,10 +4,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A file in two versions, sector by sector. The platter differs from what programs see in the sectors written since the last sync, and in those
+/// <summary>A file in two versions, sector by sector. The durable image differs from what programs see in the sectors written since the last sync, and in those
 /// that a sync failed to write.</summary>
-/// <remarks>A clean sector may be shared between the two versions and between copies of the file, and is never changed in place. A dirty sector belongs only
-/// to the version that this file's programs see. So a copy costs next to nothing, whatever the file's length.</remarks>
+/// <remarks>A clean sector may be shared between the two versions and between copies of the file, and is never changed in place. A dirty sector belongs only to
+/// the version that this file's programs see. So a copy costs next to nothing, whatever the file's length.</remarks>
 internal sealed class SimulatedFile
 {
     public const int SectorBytes = 512;
@@ -19,7 +19,7 @@ internal sealed class SimulatedFile
     /// <summary>The sectors that programs see; null for a sector of zeros.</summary>
     private byte[]?[] _seen = [];
 
-    /// <summary>The sectors on the platter; null for a sector of zeros.</summary>
+    /// <summary>The durable sectors; null for a sector of zeros.</summary>
     private byte[]?[] _durable = [];
 
     /// <summary>One bit for each sector written since the last sync, whether that succeeded or not.</summary>
@@ -30,14 +30,14 @@ internal sealed class SimulatedFile
     /// <summary>The length that programs see, in bytes.</summary>
     public int LengthBytes { get; private set; }
 
-    /// <summary>The length according to the platter, in bytes.</summary>
+    /// <summary>The durable length, in bytes.</summary>
     public int DurableLengthBytes { get; private set; }
 
-    /// <summary>The platter's current contents, for a later comparison.</summary>
+    /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableImage DurableImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the platter still has the same first bytes, or the same whole file if it was shorter then. A sector that is the same object is
-    /// unchanged, since none on the platter is changed in place; other sectors are compared by bytes.</summary>
+    /// <summary>Whether the durable image still has the same first bytes, or the same whole file if it was shorter then. A sector that is the same object is
+    /// unchanged, since none in durable storage is changed in place; other sectors are compared by bytes.</summary>
     public bool IsUnchanged(in DurableImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
@@ -64,7 +64,7 @@ internal sealed class SimulatedFile
         return true;
     }
 
-    /// <summary>Reads from the platter.</summary>
+    /// <summary>Reads from the durable image.</summary>
     public int ReadDurable(long offsetBytes, Span<byte> target) => Read(_durable, DurableLengthBytes, offsetBytes, target);
 
     public int Read(long offsetBytes, Span<byte> target) => Read(_seen, LengthBytes, offsetBytes, target);
@@ -97,8 +97,8 @@ internal sealed class SimulatedFile
         DurableLengthBytes = LengthBytes;
     }
 
-    /// <summary>Fails to write the dirty sectors, as Linux does. Any part of them reaches the platter, but all of them count as written. The lost ones can
-    /// be read until the system drops them from memory. No later sync writes them, and a power cut loses them.</summary>
+    /// <summary>Fails to write the dirty sectors, as Linux does. Any part of them reaches the durable image, but all of them count as written. The lost ones
+    /// can be read until the system drops them from memory. No later sync writes them, and a power cut loses them.</summary>
     public void FailSync(RandomStream random)
     {
         foreach (int sector in TakeDirty())
@@ -149,7 +149,7 @@ internal sealed class SimulatedFile
         return lost;
     }
 
-    /// <summary>A copy of what programs see of this file, all of it on the platter.</summary>
+    /// <summary>A copy of what programs see of this file, all of it durable.</summary>
     public SimulatedFile CopyAsSeen()
     {
         byte[]?[] sectors = (byte[]?[])_seen.Clone();
@@ -164,10 +164,10 @@ internal sealed class SimulatedFile
         return Durable(sectors, LengthBytes);
     }
 
-    /// <summary>A copy of what the platter holds of this file.</summary>
+    /// <summary>A copy of what the durable image holds of this file.</summary>
     public SimulatedFile CopyDurable() => Durable((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Changes bytes within one sector on the platter, without any program asking for it.</summary>
+    /// <summary>Changes bytes within one sector in durable storage, without any program asking for it.</summary>
     public void Damage(int offsetBytes, ReadOnlySpan<byte> bytes)
     {
         int sector = offsetBytes / SectorBytes;
@@ -280,7 +280,7 @@ internal sealed class SimulatedFile
     }
 }
 
-/// <summary>What a file's platter held at some time.</summary>
+/// <summary>What a file's durable image held at some time.</summary>
 /// <param name="Sectors">Every sector; null for a sector of zeros. Shared with the file, and never changed.</param>
 /// <param name="LengthBytes">The file's length.</param>
 internal readonly record struct DurableImage(byte[]?[] Sectors, int LengthBytes);

@@ -106,7 +106,7 @@ internal sealed class DiskFault
         return false;
     }
 
-    /// <summary>Runs a machine's pump.</summary>
+    /// <summary>Runs a machine's event loop.</summary>
     /// <returns>False if that ended its process.</returns>
     public bool RunLoop(SimulatedMachine machine)
     {
@@ -121,7 +121,7 @@ internal sealed class DiskFault
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // Rot and a power cut together had looked like a torn tail, but the leader knows better.
+            // Damage and a power cut together looked like a torn tail. The leader's match index revealed the loss.
             Replace(machine, exception);
             _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;
@@ -177,7 +177,7 @@ internal sealed class DiskFault
         });
     }
 
-    // While in use, or between two lives of the process. From now on the machine counts as lost, since any later read may hit the damage.
+    // Damages a disk, whether its process runs or not. From now on the machine counts as lost, since any later read may hit the damage.
     private void Rot(SimulatedMachine machine)
     {
         if (_membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !_membership.Budget.CanLose([machine]))
@@ -187,7 +187,7 @@ internal sealed class DiskFault
 
         long durable = replica.Core.DurableIndex;
 
-        // A term that it has only just heard of, and has told nobody, may be lost with the process.
+        // A term that the node has just learned, and has not sent to anybody, may be lost with the process.
         long term = _invariants.DurableHardState(machine).Term;
         if (_random.OneIn(2))
         {

@@ -11,7 +11,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Speaks to machines from outside, as a non-member or in a member's name with an impossible term. It knows the cluster's id and every node's term,
+/// <summary>Sends machines forged messages, as a non-member or in a member's name with an impossible term. It knows the cluster's id and every node's term,
 /// which anybody could find out. It must not prevent elections; the second phase shows whether it did.</summary>
 internal sealed class MessageFault
 {

@@ -65,7 +65,7 @@ internal sealed class Nemesis
                 Down(victim, victim.PowerCut);
                 break;
             default:
-                // In the middle of a later disk operation.
+                // The power fails in the middle of a later disk operation.
                 victim.Disk.CutPowerAfter(_random.Between(1, 30));
                 RestartLater(victim);
                 break;

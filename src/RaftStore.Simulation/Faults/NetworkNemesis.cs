@@ -143,7 +143,7 @@ internal sealed class NetworkNemesis
         }
     }
 
-    // One by one, and back in a different order, so that each set of machines in between is the majority for a while.
+    // Cuts machines off one by one, and reconnects them in a different order, so that each set of machines in between is the majority for a while.
     private void Swizzle()
     {
         List<NodeId> all = Present();

@@ -23,7 +23,7 @@ internal static class BoundInvariants
     /// <summary>Maximum bytes of a log that can be ready for writing: the one in use, the retained spares, and one more.</summary>
     private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
 
-    /// <summary>Called when a pump has run.</summary>
+    /// <summary>Called after an iteration of a machine's event loop.</summary>
     public static void Check(SimulatedMachine machine)
     {
         Replica replica = machine.Replica!;
@@ -83,7 +83,7 @@ internal static class BoundInvariants
                 + $"{follower.State}; the limits are {options.MaxInflightMessages} and {options.MaxInflightBytes}");
     }
 
-    // Between two passes, every accepted caller waits in exactly one place.
+    // Between two iterations, every accepted caller waits in exactly one place.
     private static void CheckInput(NodeId id, InputLoad input, LoopLoad pump, NodeOptions options)
     {
         Check(id, "waiting callers", input.Waiters, options.MaxWaiters);

@@ -16,8 +16,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Rules that are checked after every step, one sentence each. <see cref="MessageInvariants"/>, <see cref="ResendInvariants"/> and <see cref="ReadInvariants"/>
-/// check messages, <see cref="LogInvariants"/> checks logs, <see cref="DurabilityInvariants"/> the platters, <see cref="BoundInvariants"/> limits, and
+/// <summary>Invariants that are checked after every step. <see cref="MessageInvariants"/>, <see cref="ResendInvariants"/> and <see cref="ReadInvariants"/>
+/// check messages, <see cref="LogInvariants"/> checks logs, <see cref="DurabilityInvariants"/> durable state, <see cref="BoundInvariants"/> limits, and
 /// <see cref="ProgressInvariants"/> the basis of each commit.</summary>
 internal sealed class ClusterInvariants
 {
@@ -61,7 +61,7 @@ internal sealed class ClusterInvariants
     /// <summary>The configuration last seen in force on that member's machine.</summary>
     public (long Index, Configuration Configuration)? LastConfigurationOf(NodeId id) => _configurations.LastOf(id);
 
-    /// <summary>Called when the cluster has formed.</summary>
+    /// <summary>Called when the cluster has bootstrapped.</summary>
     public void Bootstrapped() => _configurations.Bootstrapped();
 
     public void FrameSent(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
@@ -121,7 +121,7 @@ internal sealed class ClusterInvariants
         _configurations.Started(machine);
     }
 
-    /// <summary>Called when a pump has run.</summary>
+    /// <summary>Called after an iteration of a machine's event loop.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -187,8 +187,8 @@ internal sealed class ClusterInvariants
         new RecoveryInvariants(_world).AtEnd();
     }
 
-    // I5: term, commit, applied, revision and compacted revision never go back within one life of a process. A restart may forget the commit index and what
-    // depends on it, but only down to what is durable; Started checks that.
+    // I5: term, commit, applied, revision and compacted revision never go back within one incarnation of a process. A restart may forget the commit index and
+    // what depends on it, but only down to what is durable; Started checks that.
     private static void CheckMonotony(NodeId id, Observed before, Observed now)
     {
         Require.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");

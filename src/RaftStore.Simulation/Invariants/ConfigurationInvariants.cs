@@ -10,7 +10,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Rules about the membership, one sentence each.</summary>
+/// <summary>Invariants of the membership.</summary>
 internal sealed class ConfigurationInvariants
 {
     private readonly World _world;
@@ -28,7 +28,7 @@ internal sealed class ConfigurationInvariants
         _invariants = invariants;
     }
 
-    /// <summary>Called when the cluster has formed.</summary>
+    /// <summary>Called when the cluster has bootstrapped.</summary>
     public void Bootstrapped() => Commit(0, _world.InitialMembers);
 
     /// <summary>The newest configuration that any node knows to be committed, and its entry.</summary>
@@ -57,7 +57,7 @@ internal sealed class ConfigurationInvariants
         _seen[machine.Id] = Look(machine);
     }
 
-    /// <summary>Called when a pump has run.</summary>
+    /// <summary>Called after an iteration of a machine's event loop.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -255,7 +255,7 @@ internal sealed class ConfigurationInvariants
     public static bool Decides(Configuration configuration, Func<NodeId, bool> agrees)
         => IsMajority(configuration.VoterIds, agrees) && (!configuration.IsJoint || IsMajority(configuration.OutgoingIds, agrees));
 
-    // It stops asking once there are enough, because some answers are read from a disk.
+    // It stops asking once there are enough, because some responses are read from a disk.
     private static bool IsMajority(IReadOnlyCollection<NodeId> voters, Func<NodeId, bool> agrees)
     {
         int missing = (voters.Count / 2) + 1;
@@ -275,7 +275,7 @@ internal sealed class ConfigurationInvariants
         => Require.That(Decides(configuration, agrees),
             $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
 
-    // A machine that is down or has lost its disk cannot be asked. Its platter shows whether it had the entry, if it can be read.
+    // A machine that is down or has lost its disk cannot be asked. Its durable image shows whether it had the entry, if it can be read.
     private bool IsDurableOn(NodeId id, EntryId entry)
     {
         SimulatedMachine? machine = _world.Machine(id);

@@ -12,7 +12,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <param name="Kind">What happened to it.</param>
 internal sealed record Damage(string Region, string Kind, string Path, int OffsetBytes)
 {
-    /// <summary>The damage, for the story.</summary>
+    /// <summary>The damage, for the trace.</summary>
     public string Description => string.Create(CultureInfo.InvariantCulture, $"{Kind}, in the {Region} ({Path}, offset {OffsetBytes})");
 
     private const string Wal = SimulatedMachine.DataPath + "/wal";

@@ -12,11 +12,11 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Rules about the platters. They are read with the product's own recovery, from a copy of each disk as it would be after a power cut that loses
-/// everything unsynced.</summary>
+/// <summary>Invariants of the durable state of the disks. They are read with the product's own recovery, from a copy of each disk as it would be after a power
+/// cut that loses everything unsynced.</summary>
 internal sealed class DurabilityInvariants
 {
-    /// <summary>Reading a platter costs far more than a step, so only one entry in this many is checked.</summary>
+    /// <summary>Reading a durable image costs far more than a step, so only one entry in this many is checked.</summary>
     private const int CheckedOneIn = 8;
 
     private readonly World _world;
@@ -36,7 +36,7 @@ internal sealed class DurabilityInvariants
     /// <summary>Records that a machine shows this revision at this applied index.</summary>
     public void Shows(long revision, long index) => _states.Add((revision, index));
 
-    /// <summary>I7: every acknowledged write is on a quorum of platters, not just in memory.</summary>
+    /// <summary>I7: every acknowledged write is durable on a quorum, not just in memory.</summary>
     public void Acknowledged(long revision)
     {
         if (!_random.OneIn(CheckedOneIn))
@@ -77,11 +77,11 @@ internal sealed class DurabilityInvariants
             && _configurations.LastOf(machine.Id) is (long last, { } configuration) && last > committedIndex
                 && ConfigurationInvariants.Decides(configuration, Holds));
         Require.That(isSafe,
-            $"{what}, but out of {ConfigurationInvariants.Describe(committed)} only the platters of "
+            $"{what}, but out of {ConfigurationInvariants.Describe(committed)} only the disks of "
             + $"{string.Join(',', holders.Where(one => one.Value).Select(one => one.Key))} hold entry {index}");
     }
 
-    /// <summary>A process that starts has everything on its platter, and the platter has no errors.</summary>
+    /// <summary>A process that starts has everything on its durable image, and the durable image has no errors.</summary>
     public void Started(SimulatedMachine machine)
     {
         if (machine.IsDamaged)
@@ -93,7 +93,7 @@ internal sealed class DurabilityInvariants
         RecoveredLog onDisk = Inspect(machine);
         RaftNode core = machine.Replica!.Core;
         EntryId last = LastOf(onDisk);
-        Require.That(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its platter's ends in {last}");
+        Require.That(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its disk's ends in {last}");
     }
 
     /// <summary>A machine has taken a snapshot: checks the members in it.</summary>
@@ -105,7 +105,7 @@ internal sealed class DurabilityInvariants
         }
     }
 
-    /// <summary>Reads a platter.</summary>
+    /// <summary>Reads a durable image.</summary>
     public RecoveredLog Inspect(SimulatedMachine machine)
     {
         SimulatedDisk copy = machine.Disk.CopyDurable();
@@ -124,11 +124,11 @@ internal sealed class DurabilityInvariants
         }
         catch (DataDirectoryException exception)
         {
-            throw new SimulationFailureException($"the platter of {machine.Id} cannot be read, although nothing damaged it: {exception.Message}", exception);
+            throw new SimulationFailureException($"the disk of {machine.Id} cannot be read, although nothing damaged it: {exception.Message}", exception);
         }
     }
 
-    /// <summary>Whether a node that starts from that platter would find the entry. The last read is valid until the platter changes.</summary>
+    /// <summary>Whether a node that starts from that durable image would find the entry. The last read is valid until the durable image changes.</summary>
     public bool IsEntryDurable(SimulatedMachine machine, long index)
     {
         long version = machine.Disk.DurableVersion;
@@ -140,11 +140,11 @@ internal sealed class DurabilityInvariants
         return end.LastIndex >= index;
     }
 
-    /// <summary>The term of the entry that a node would find at an index when it starts from that platter; -1 for none. Entries covered by the snapshot have
-    /// the snapshot's term.</summary>
+    /// <summary>The term of the entry that a node would find at an index when it starts from that durable image; -1 for none. Entries covered by the snapshot
+    /// have the snapshot's term.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => Read(machine).TermAt(index);
 
-    /// <summary>The term and the vote that a node would find when it starts from that platter.</summary>
+    /// <summary>The term and the vote that a node would find when it starts from that durable image.</summary>
     public HardState DurableHardState(SimulatedMachine machine) => Read(machine).HardState;
 
     private static EntryId LastOf(RecoveredLog log) => log.Batches.Count == 0 ? log.Base : log.Batches[^1].Last;
@@ -161,12 +161,12 @@ internal sealed class DurabilityInvariants
         {
             reader.Look(machine.Disk);
             Require.That(machine.Disk.Durable.FileExists($"{SimulatedMachine.DataPath}/identity.json"),
-                $"the platter of {machine.Id} does not name its node");
+                $"the disk of {machine.Id} does not name its node");
             return reader.Log;
         }
         catch (DataDirectoryException exception)
         {
-            throw new SimulationFailureException($"the platter of {machine.Id} cannot be read, although nothing damaged it: {exception.Message}", exception);
+            throw new SimulationFailureException($"the disk of {machine.Id} cannot be read, although nothing damaged it: {exception.Message}", exception);
         }
     }
 }

@@ -7,8 +7,9 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Repeatedly reads a machine's platter with the product's own recovery. It skips the parts that an earlier read has checked, as long as the platter
-/// holds the same bytes there. Each read compares them with the previous one, so changes that the product did not make are noticed anywhere.</summary>
+/// <summary>Repeatedly reads a machine's durable image with the product's own recovery. It skips the parts that an earlier read has checked, as long as the
+/// durable image holds the same bytes there. Each read compares them with the previous one, so changes that the product did not make are noticed
+/// anywhere.</summary>
 internal sealed class DurableStateReader
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";
@@ -30,7 +31,7 @@ internal sealed class DurableStateReader
     /// <summary>The log at the last read.</summary>
     public LogEndReader Log => _log;
 
-    /// <summary>Reads the platter.</summary>
+    /// <summary>Reads the durable image.</summary>
     /// <exception cref="DataDirectoryException">A node would not start from it. The next read starts from scratch.</exception>
     public void Look(SimulatedDisk disk)
     {

@@ -19,8 +19,8 @@ internal sealed record CorruptVersion(string Key, long ModRevision)
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
-/// <remarks>The false value is known, so every wrong state and every wrong answer can be recognised. They are excused from the rules about equal states and
-/// explained answers, and from no others. The value can reach another machine only in a snapshot from a leader that has it.</remarks>
+/// <remarks>The false value is known, so every wrong state and every wrong response can be recognised. They are excused from the rules about equal states and
+/// explained responses, and from no others. The value can reach another machine only in a snapshot from a leader that has it.</remarks>
 internal sealed class InjectedCorruption(World world)
 {
     private bool _hasLed;
@@ -50,7 +50,7 @@ internal sealed class InjectedCorruption(World world)
             && version.ModRevision == Version.ModRevision && version.Value is [CorruptVersion.Mark, ..];
     }
 
-    /// <summary>Called when a pump has run.</summary>
+    /// <summary>Called after an iteration of a machine's event loop.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         if (Version is null || !IsIn(machine.Replica!.View))

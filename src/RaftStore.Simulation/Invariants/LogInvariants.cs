@@ -6,7 +6,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Rules about the logs in memory.</summary>
+/// <summary>Invariants of the logs in memory.</summary>
 internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationInvariants configurations, ModelInvariants model)
 {
     private readonly Dictionary<(long FirstIndex, long Term), Known> _known = [];
@@ -118,7 +118,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return isKnown;
     }
 
-    // I9 in its hardest case: entries were replaced while they were still being written. What now counts as durable must be the new entries on the platter,
+    // I9 in its hardest case: entries were replaced while they were still being written. What now counts as durable must be the new entries in durable storage,
     // not the ones they replaced.
     private void CheckDurable(Seen seen, SimulatedMachine machine, RaftNode core)
     {
@@ -137,7 +137,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
         Require.That(onDisk >= durable.Term,
-            $"{machine.Id} considers {durable} durable, but its platter holds {(onPlatter < 0 ? "nothing" : $"term {onDisk}")}");
+            $"{machine.Id} considers {durable} durable, but its disk holds {(onPlatter < 0 ? "nothing" : $"term {onDisk}")}");
         if (durable == core.LastEntry)
         {
             seen.IsTruncatedWhileWriting = false;
@@ -176,7 +176,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         /// <summary>Its commit index.</summary>
         public EntryId Commit { get; set; }
 
-        /// <summary>The durable index that was last compared with the platter.</summary>
+        /// <summary>The durable index that was last compared with the durable image.</summary>
         public EntryId Durable { get; set; }
 
         /// <summary>True from when entries were replaced before they were durable, until the last one is.</summary>

@@ -6,7 +6,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Rules about messages: no second vote in a term, and nothing that is not durable.</summary>
+/// <summary>Invariants of messages: no second vote in a term, and nothing that is not durable.</summary>
 internal sealed class MessageInvariants(ClusterInvariants invariants)
 {
     private readonly Dictionary<(NodeId Voter, long Term), NodeId> _votes = [];
@@ -69,8 +69,8 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     /// <summary>Whether that voter gave its vote of that term to the candidate.</summary>
     public bool HasVoted(NodeId voter, long term, NodeId candidate) => _votes.TryGetValue((voter, term), out NodeId votedFor) && votedFor == candidate;
 
-    // A removed server disturbs nobody: a node that knows of the committed removal does not even answer it. An earlier answer may have been held back, so
-    // the voter's applied index decides.
+    // A removed server disturbs nobody: a node that knows of the committed removal does not even answer it. An earlier response may have been held back, so the
+    // voter's applied index decides.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
         => Require.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),
@@ -111,7 +111,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         HardState durable = invariants.DurableHardState(machine);
         Require.That(
             durable.Term > term || (durable.Term == term && durable.VotedFor == candidate),
-            $"{voter} votes for {candidate} in term {term}, but its platter holds a vote for {durable.VotedFor} in term {durable.Term}");
+            $"{voter} votes for {candidate} in term {term}, but its disk holds a vote for {durable.VotedFor} in term {durable.Term}");
     }
 
     private void Spoke(SimulatedMachine sender, long term) => _termSpoken[sender.Id] = Math.Max(term, _termSpoken.GetValueOrDefault(sender.Id));

@@ -16,7 +16,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 {
     private readonly ModelStore _store = new(invariants.Coverage);
 
-    // By index: the command's checksum, its answer, and up to which revision history may be gone.
+    // By index: the command's checksum, its response, and up to which revision history may be gone.
     private readonly List<(uint Crc, ModelResult Answer, long Droppable)> _entries = [default];
     private readonly List<(SimulatedRequest Request, long After, ModelResult Answer)> _responses = [];
     private long _droppable;
@@ -74,7 +74,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         invariants.Coverage.Hit("state compared with the model");
     }
 
-    /// <summary>Keeps an answer for <see cref="CheckResponses"/>. If the leader died as it answered, the model may not have the entry yet.</summary>
+    /// <summary>Keeps a response for <see cref="CheckResponses"/>. If the leader died as it answered, the model may not have the entry yet.</summary>
     /// <param name="after">What <see cref="Index"/> was when the request was sent.</param>
     public void Answered(SimulatedRequest request, long after, KvResult result)
     {
@@ -82,7 +82,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         _responses.Add((request, after, new ModelResult(told.Status, told.Revision, told.Version, told.Lease?.Id ?? 0)));
     }
 
-    /// <summary>Each answer is the model's answer to the same command, in an entry that was committed after the request was sent.</summary>
+    /// <summary>Each response is the model's response to the same command, in an entry that was committed after the request was sent.</summary>
     public void CheckResponses()
     {
         foreach ((SimulatedRequest request, long after, ModelResult response) in _responses)

@@ -15,7 +15,7 @@ internal sealed class ProgressInvariants
     /// <summary>Called when a process has started; its earlier memory is gone.</summary>
     public void Started(SimulatedMachine machine) => _seen.Remove(machine.Id);
 
-    /// <summary>Called when a pump has run.</summary>
+    /// <summary>Called after an iteration of a machine's event loop.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -63,7 +63,7 @@ internal sealed class ProgressInvariants
         seen.Keep(core.Term, followers, isSameList);
     }
 
-    /// <summary>What was seen in one life of a process.</summary>
+    /// <summary>What was seen in one incarnation of a process.</summary>
     private sealed class Seen
     {
         public long Durable { get; set; }

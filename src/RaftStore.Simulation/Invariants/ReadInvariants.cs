@@ -29,7 +29,7 @@ internal sealed class ReadInvariants
         switch (message)
         {
             case ReadIndexRequest request:
-                // A late answer to one question must not be mistaken for the answer to another.
+                // A late response to one request must not be mistaken for the response to another.
                 Require.That(_ids.Add((request.From, request.Id.Value)),
                     $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before");
                 _asked.Add((request.From, request.Id.Value), new Asked(_messages, _committed));
@@ -66,7 +66,7 @@ internal sealed class ReadInvariants
         {
             long round = _onResponse.GetValueOrDefault((response.From, response.Term, voter));
 
-            // Whoever asks still followed this leader then.
+            // A follower that asks for a read index still followed this leader when it asked.
             confirming += voter == response.From || voter == response.To || _rounds.GetValueOrDefault((response.From, response.Term, round)) > askedAt ? 1 : 0;
         }
 

@@ -9,8 +9,8 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Recovers one member's disk as if all others were lost. It works at the end of a run on a copy of the platter, with the product's own code and in
-/// the same directory, and cuts the power at random operations.</summary>
+/// <summary>Recovers one member's disk as if all others were lost. It works at the end of a run on a copy of the durable image, with the product's own code and
+/// in the same directory, and cuts the power at random operations.</summary>
 internal sealed class RecoveryInvariants(World world)
 {
     private const long RaiseBy = 1_000_000;

@@ -66,7 +66,7 @@ internal static class RestoreInvariants
 
         if (identity.State == BootstrapPhase.Forming)
         {
-            // The node finishes this by itself when it starts, since all founders are here.
+            // The node finishes this by itself when it starts, since all initial members are here.
             directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
         }
 

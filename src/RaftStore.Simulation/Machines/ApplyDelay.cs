@@ -5,8 +5,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>Makes a machine's pump take time for the entries it applies. A simulated event takes no time, so the pump's clock runs ahead by the state
-/// machine's work, and the next pass waits until virtual time has caught up.</summary>
+/// <summary>Makes applying entries take time. A simulated event takes no time, so the event loop's clock runs ahead by the state machine's work, and the next
+/// iteration waits until virtual time has caught up.</summary>
 internal sealed class ApplyDelay(World world, SimulatedMachine machine)
 {
     private readonly int _usPerStep = world.Profile.ApplyUsPerStep;
@@ -18,13 +18,13 @@ internal sealed class ApplyDelay(World world, SimulatedMachine machine)
     /// <summary>The clock of the process, in microseconds.</summary>
     public long NowUs => world.Events.NowUs + SpentUs;
 
-    /// <summary>How long the pump will still be busy, in microseconds.</summary>
+    /// <summary>How long the event loop will still be busy, in microseconds.</summary>
     public long LeftUs => Math.Max(0, _busyUntilUs - world.Events.NowUs);
 
-    // The store may have been dropped, or replaced from a snapshot, in the same pass.
+    // The store may have been dropped, or replaced from a snapshot, in the same iteration.
     private long SpentUs => _isRunning && machine.Replica!.Store is { } store ? (store.Steps - (store == _store ? _stepsBefore : 0)) * _usPerStep : 0;
 
-    /// <summary>Runs the pump once.</summary>
+    /// <summary>Runs one iteration of the event loop.</summary>
     public void RunLoop()
     {
         Replica replica = machine.Replica!;
@@ -36,12 +36,12 @@ internal sealed class ApplyDelay(World world, SimulatedMachine machine)
         _isRunning = false;
         _busyUntilUs = world.Events.NowUs + spentUs;
 
-        // The pump may check its clock just before the limit, and then still apply one more entry with its put and the versions it drops.
+        // The event loop may check its clock just before the limit, and then still apply one more entry with its put and the versions it drops.
         long mostUs = Applier.SliceUs + ((2 + Applier.VersionsAtOnce) * _usPerStep);
         Require.That(spentUs <= mostUs, $"{machine.Id} applies for {spentUs} µs without looking at its inputs, but the limit is {mostUs} µs");
         if (replica.HasWork)
         {
-            world.Coverage.Hit("pump checked its inputs while applying");
+            world.Coverage.Hit("event loop checked its inputs while applying");
             machine.ScheduleLoop(0);
         }
     }

@@ -2,23 +2,23 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The faults that get in the way while machines found a cluster and know only a DNS name and the number of founders. Drawn like a
+/// <summary>The faults that get in the way while machines bootstrap a cluster and know only a DNS name and the number of initial members. Drawn like a
 /// <see cref="FaultProfile"/>, from a random stream of its own.</summary>
 public sealed record DiscoveryFaults
 {
-    /// <summary>One run in this many is founded by discovery.</summary>
+    /// <summary>One run in this many is bootstrapped by discovery.</summary>
     private const int OneIn = 3;
 
-    /// <summary>Machines beyond the expected number. Any machine may become a founder, and the ones left out join.</summary>
+    /// <summary>Machines beyond the expected number. Any machine may become an initial member, and the ones left out join.</summary>
     public int Spares { get; init; }
 
     /// <summary>How long after the first machine another one may start, in milliseconds.</summary>
     public int MaxStartLateMs { get; init; }
 
-    /// <summary>How many addresses in a thousand are missing from a DNS answer.</summary>
+    /// <summary>How many addresses in a thousand are missing from a DNS response.</summary>
     public int NameMissingPerMille { get; init; }
 
-    /// <summary>How many answers in a thousand contain an address whose machine is gone, has moved or belongs to another program.</summary>
+    /// <summary>How many responses in a thousand contain an address whose machine is gone, has moved or belongs to another program.</summary>
     public int NameStalePerMille { get; init; }
 
     /// <summary>Whether each machine gets only the addresses of its own half, as if there were two DNS servers that do not know of each other.</summary>
@@ -27,11 +27,11 @@ public sealed record DiscoveryFaults
     /// <summary>How many DNS queries in a thousand fail.</summary>
     public int NameFailedPerMille { get; init; }
 
-    /// <summary>How late a DNS answer may come, in milliseconds.</summary>
+    /// <summary>How late a DNS response may come, in milliseconds.</summary>
     public int MaxNameLateMs { get; init; }
 
     /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. Like the next two kinds of fault, some extra ones are timed to
-    /// hit a machine while it is founding.</summary>
+    /// hit a machine while it is bootstrapping.</summary>
     public int CutEveryMs { get; init; }
 
     /// <summary>Mean time between crashes of machines without a cluster, in milliseconds; 0 for none.</summary>
@@ -43,7 +43,7 @@ public sealed record DiscoveryFaults
     /// <summary>Maximum duration of these faults, in milliseconds. After that, a cluster must form.</summary>
     public required int FaultyMs { get; init; }
 
-    /// <summary>The faults that a seed draws; null if its founders know each other.</summary>
+    /// <summary>The faults that a seed draws; null if its initial members know each other.</summary>
     /// <param name="seed">The seed of the run.</param>
     /// <param name="mayChange">Whether members may come and go in this run.</param>
     public static DiscoveryFaults? Draw(ulong seed, bool mayChange)

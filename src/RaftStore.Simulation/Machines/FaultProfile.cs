@@ -38,10 +38,10 @@ public sealed record FaultProfile
     /// <summary>How many log writes in a thousand hang, for up to three seconds.</summary>
     public required int DiskStallPerMille { get; init; }
 
-    /// <summary>How many pump passes in a thousand start late, because the thread is syncing the log, applying entries or answering callers.</summary>
+    /// <summary>How many loop iterations in a thousand start late, because the thread is syncing the log, applying entries or answering callers.</summary>
     public int LoopStallPerMille { get; init; }
 
-    /// <summary>How long a pump takes for each version that its state machine writes or drops, in microseconds; 0 for no time.</summary>
+    /// <summary>How long an event loop takes for each version that its state machine writes or drops, in microseconds; 0 for no time.</summary>
     public int ApplyUsPerStep { get; init; }
 
     /// <summary>How far a machine's clock may run fast or slow, in per cent.</summary>
@@ -68,10 +68,10 @@ public sealed record FaultProfile
     /// <summary>Whether the state of one machine is corrupted. Conditions as for <see cref="FalsifiesHashes"/>, and never in the same run.</summary>
     public required bool CorruptsState { get; init; }
 
-    /// <summary>Operations that all clients together start per virtual second; 0 if each client waits a random time after its last answer.</summary>
+    /// <summary>Operations that all clients together start per virtual second; 0 if each client waits a random time after its last response.</summary>
     public int OperationsPerSecond { get; init; }
 
-    /// <summary>How the founders find each other, and what hinders them; null if they know each other from the start.</summary>
+    /// <summary>How the initial members find each other, and what hinders them; null if they know each other from the start.</summary>
     public DiscoveryFaults? Discovery { get; init; }
 
     /// <summary>The fault profile of a seed.</summary>

@@ -3,8 +3,8 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The workers that a machine has in addition to its pump: the log writer, the snapshot worker, and the reader for followers that are behind. The
-/// world's events decide when each gets access to the disk.</summary>
+/// <summary>The workers that a machine has in addition to its event loop: the log writer, the snapshot worker, and the reader for followers that are behind.
+/// The world's events decide when each gets access to the disk.</summary>
 internal sealed class MachineWorkers
 {
     private const long MaxStallUs = 3_000_000;

@@ -5,7 +5,7 @@ namespace RaftStore.Simulation.Machines;
 /// <summary>How a process learns that its member was removed, and stops.</summary>
 internal sealed class RemovalHandler
 {
-    /// <summary>The product checks its pump's status ten times a second, and then shuts down normally.</summary>
+    /// <summary>The product checks its event loop's status ten times a second, and then shuts down normally.</summary>
     private const long MaxLeavingUs = 150_000;
 
     /// <summary>A connection to some member is replaced once in this many ticks: every three seconds.</summary>

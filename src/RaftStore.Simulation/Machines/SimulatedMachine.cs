@@ -11,8 +11,8 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>A machine: its disk, its clock, and its process, which runs the product's own code from the pump down. The world's events decide when the pump
-/// runs, when the log writer gets access to the disk, and whether that succeeds.</summary>
+/// <summary>A machine: its disk, its clock, and its process, which runs the product's own code from the event loop down. The world's events decide when the
+/// event loop runs, when the log writer gets access to the disk, and whether that succeeds.</summary>
 internal sealed class SimulatedMachine : IPeerTransport
 {
     public const string DataPath = "/data";
@@ -22,7 +22,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     private const long MaxLoopDelayUs = 150;
 
-    /// <summary>How long a pump's thread may be busy with other things: 20 ms for the log, 5 for applying, 5 for callers.</summary>
+    /// <summary>How long an event loop's thread may be busy with other things: 20 ms for the log, 5 for applying, 5 for callers.</summary>
     private const long MaxLoopStallUs = 30_000;
 
     private const long TickUs = 10_000;
@@ -75,13 +75,13 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>True once it knows that it was removed: it stays down.</summary>
     public bool HasLeft { get; private set; }
 
-    /// <summary>True if it stays broken in the second phase.</summary>
+    /// <summary>True if the machine stays off after the healing.</summary>
     public bool IsOffForGood { get; private set; }
 
     /// <summary>True once its disk was damaged: any start may refuse it.</summary>
     public bool IsDamaged { get; set; }
 
-    /// <summary>True if it is running or may be started.</summary>
+    /// <summary>True if the machine is running or may be started.</summary>
     public bool MayRun => !Id.IsNone && !IsWiped && !HasLeft && !IsOffForGood;
 
     /// <summary>The identity of its first start; null until it joins.</summary>
@@ -89,7 +89,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public SimulatedDisk Disk { get; }
 
-    /// <summary>How busy its pump is.</summary>
+    /// <summary>How long its event loop is busy applying entries.</summary>
     public ApplyDelay ApplyDelay { get; }
 
     /// <summary>The process, or null while the machine is down.</summary>
@@ -102,7 +102,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public bool IsPaused { get; private set; }
 
-    /// <summary>Counts the process's lives. Events scheduled for an earlier life do not happen.</summary>
+    /// <summary>Counts the starts and ends of the process. Events scheduled for an earlier incarnation do not happen.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
@@ -238,7 +238,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         // Every machine can reach every other by its id.
     }
 
-    /// <summary>Schedules a pump pass soon, because there is input.</summary>
+    /// <summary>Schedules a loop iteration soon, because there is input.</summary>
     public void ScheduleLoop(long delayUs)
     {
         if (_isLoopScheduled || !IsUp)
@@ -250,7 +250,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Schedule(Math.Max(delayUs, ApplyDelay.LeftUs), _runLoop);
     }
 
-    /// <summary>Schedules a pump pass for when its thread wakes up, or has finished its other work.</summary>
+    /// <summary>Schedules a loop iteration for when its thread wakes up, or has finished its other work.</summary>
     public void ScheduleLoopSoon()
     {
         long delayUs = _random.Between(1, MaxLoopDelayUs);
@@ -322,7 +322,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         }
     }
 
-    /// <summary>Schedules an action in this life of the process, which does not run while the process is paused.</summary>
+    /// <summary>Schedules an action in this incarnation of the process, which does not run while the process is paused.</summary>
     public void Schedule(long delayUs, Action happen)
     {
         int incarnation = Incarnation;

@@ -41,11 +41,11 @@ internal abstract class World
 
     public Coverage Coverage { get; } = new();
 
-    /// <summary>The cluster's id; none before it is founded.</summary>
+    /// <summary>The cluster's id; none before it is bootstrapped.</summary>
     public ClusterId Cluster { get; private set; }
 
-    /// <summary>The founding members; must not be used before the founding.</summary>
-    public Configuration Founders
+    /// <summary>The initial members; must not be used before the bootstrap.</summary>
+    public Configuration InitialMembers
     {
         get => _founders ?? throw new InvalidOperationException("there is no cluster yet");
         private set => _founders = value;
@@ -94,14 +94,14 @@ internal abstract class World
     }
 
     /// <summary>The cluster exists from now on.</summary>
-    public void Found(Configuration founders, ClusterId cluster)
+    public void Found(Configuration initialMembers, ClusterId cluster)
     {
-        Founders = founders;
+        InitialMembers = initialMembers;
         Cluster = cluster;
         OnBootstrapped();
     }
 
-    /// <summary>From now on this machine is the founder that its own disk names.</summary>
+    /// <summary>From now on this machine is the initial member that its own disk names.</summary>
     public void AddInitialMember(SimulatedMachine machine, NodeIdentity identity)
     {
         machine.AssumeIdentity(identity);
@@ -109,7 +109,7 @@ internal abstract class World
         machine.Start();
     }
 
-    /// <summary>A founder is lost before it ever ran as a member: its id is never given out again.</summary>
+    /// <summary>An initial member is lost before it ever ran as a member: its id is never given out again.</summary>
     public void LoseInitialMember(SimulatedMachine machine, NodeId id)
     {
         machine.MarkLost(id);

@@ -28,7 +28,7 @@ internal sealed class AdminOperation
     public static AdminOperation Change(SimulatedMachine machine, MembershipChange change, long timeoutMs, Action<AdminOutcome> ended)
         => new(machine, change is RemoveMember or PromoteLearner, machine.Replica!.ChangeMembershipAsync(change, machine.NowMs + timeoutMs), ended);
 
-    /// <summary>Asks a running node to hand leadership over.</summary>
+    /// <summary>Asks a running node to transfer leadership.</summary>
     public static AdminOperation Transfer(SimulatedMachine machine, NodeId target, long timeoutMs, Action<AdminOutcome> ended)
         => new(machine, changesVoters: false, machine.Replica!.TransferLeadershipAsync(target, machine.NowMs + timeoutMs), ended);
 
@@ -37,7 +37,7 @@ internal sealed class AdminOperation
         => new(machine, changesVoters: false, machine.Replica!.RepairAsync(member, trusts, machine.NowMs + timeoutMs), ended);
 
     /// <summary>Whether that machine has answered.</summary>
-    /// <returns>True if the errand is over and its caller has been told.</returns>
+    /// <returns>True if the operation is over and its caller has been told.</returns>
     public bool Poll(SimulatedMachine machine)
     {
         if (machine != _machine || _task is not { IsCompleted: true, Result: AdminOutcome outcome })

@@ -83,7 +83,7 @@ internal sealed class FaultBudget
         }
     }
 
-    // A leader promotes learners by itself, and notices silent ones only after a while, so any of them may already be a voter.
+    // A leader promotes learners by itself, and notices silent ones only after a while, so any learner may already be a voter.
     private IEnumerable<IReadOnlyCollection<NodeId>> PossibleVoters()
     {
         foreach (Configuration configuration in PossibleConfigurations())

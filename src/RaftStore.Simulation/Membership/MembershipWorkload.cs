@@ -8,7 +8,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Everything that people do to the membership in a run: current errands, joining machines and lost disks.</summary>
+/// <summary>The membership changes of a run: pending admin operations, joining machines and lost disks.</summary>
 internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
@@ -61,7 +61,7 @@ internal sealed class MembershipWorkload
         }
     }
 
-    /// <summary>Records that an errand has started.</summary>
+    /// <summary>Records that an admin operation has started.</summary>
     public void Run(AdminOperation operation) => _operations.Add(operation);
 
     /// <summary>A machine with an empty disk asks to join, through one machine at a time: the drawn ones, or any that is running.</summary>
@@ -85,7 +85,7 @@ internal sealed class MembershipWorkload
     {
         for (int i = _operations.Count - 1; i >= 0; i--)
         {
-            // An answer may start another errand, at the end of the list.
+            // A response may start another admin operation, at the end of the list.
             AdminOperation operation = _operations[i];
             if (operation.Poll(machine))
             {
@@ -156,7 +156,7 @@ internal sealed class MembershipWorkload
     /// <summary>A disk is lost, or may be: nobody removes voters for a while.</summary>
     public void NoteDiskLoss() => _wipedUs = _world.Events.NowUs;
 
-    // It comes back under its old name as if nothing had happened: as a founder if it was one, and later with --join.
+    // The machine comes back under its old name as if nothing had happened: as an initial member if it was one, and later with --join.
     private void Return(SimulatedMachine lost)
     {
         if (_world.InitialMembers.FindByName(lost.Name) is not null)
@@ -168,7 +168,7 @@ internal sealed class MembershipWorkload
         Join(machine, promotesItself: true, NodeId.None);
     }
 
-    // Checks how founders treat a node with an empty disk, by running the product's formation protocol without a network.
+    // Checks how initial members treat a node with an empty disk, by running the product's bootstrap protocol without a network.
     private void BootstrapAgain(string name)
     {
         BootstrapProtocol empty = new(name, _world.InitialMembers, identity: null, _random.NextBits);
@@ -189,7 +189,7 @@ internal sealed class MembershipWorkload
             BootstrapAction action = empty.Next().Action;
             Require.That(action == BootstrapAction.Stop,
                 $"{name} has lost its disk, meets {other.Name} of a formed cluster, and chooses {action}");
-            _world.Coverage.Hit("wiped founder refused");
+            _world.Coverage.Hit("wiped initial member refused");
         }
     }
 }

@@ -7,8 +7,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Sends a leader requests at the worst moments: when its term has no committed entry, and during another change. It asks the core directly, since
-/// the pump would hold the request until it can succeed.</summary>
+/// <summary>Sends a leader requests at the worst moments: when its term has no committed entry, and during another change. It asks the core directly, since the
+/// event loop would hold the request until it can succeed.</summary>
 internal sealed class RacingOperator
 {
     private const int AsksOneIn = 3;

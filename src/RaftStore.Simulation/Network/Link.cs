@@ -5,7 +5,7 @@ internal sealed class Link
 {
     private const int Channels = 3;
 
-    /// <summary>The number of obstacles in the way.</summary>
+    /// <summary>The number of partitions that block it.</summary>
     public int Partitions { get; set; }
 
     /// <summary>True while the sender uses connections that the receiver no longer has: everything it sends vanishes.</summary>

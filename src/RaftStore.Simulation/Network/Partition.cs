@@ -2,13 +2,13 @@ using RaftStore.Raft;
 
 namespace RaftStore.Simulation.Network;
 
-/// <summary>Directions that are blocked while this obstacle exists. Several obstacles may block the same direction.</summary>
+/// <summary>Directions that are blocked while this partition exists. Several partitions may block the same direction.</summary>
 public sealed class Partition(IReadOnlyList<(NodeId From, NodeId To)> directions)
 {
     /// <summary>The blocked directions; one may occur twice.</summary>
     public IReadOnlyList<(NodeId From, NodeId To)> Directions => directions;
 
-    /// <summary>True while the obstacle exists.</summary>
+    /// <summary>True while the partition exists.</summary>
     public bool IsRaised { get; internal set; }
 
     /// <summary>Blocks both directions between each machine of one group and each of the other.</summary>

@@ -38,7 +38,7 @@ public sealed class SimulatedNetwork
     /// <summary>What happened to the frames.</summary>
     public NetworkCounts Counts { get; } = new();
 
-    /// <summary>Adds an obstacle; does nothing if it is already there.</summary>
+    /// <summary>Adds a partition; does nothing if it is already there.</summary>
     public void Raise(Partition partition)
     {
         if (!partition.IsRaised)
@@ -49,7 +49,7 @@ public sealed class SimulatedNetwork
         }
     }
 
-    /// <summary>Removes an obstacle; does nothing if it is already gone.</summary>
+    /// <summary>Removes a partition; does nothing if it is already gone.</summary>
     public void Clear(Partition partition)
     {
         if (partition.IsRaised)

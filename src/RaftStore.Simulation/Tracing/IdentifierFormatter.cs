@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>Turns the names of the code into words that people read in a story.</summary>
+/// <summary>Turns the names of the code into words that people read in a trace.</summary>
 internal static class IdentifierFormatter
 {
     /// <summary>The units in names, and how people write them. Longer names come first.</summary>

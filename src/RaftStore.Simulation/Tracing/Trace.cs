@@ -3,7 +3,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>What happened in a run: a hash over everything, which is the same for equal runs in any process, and the last lines of the story for failure
+/// <summary>What happened in a run: a hash over everything, which is the same for equal runs in any process, and the last lines of the trace for failure
 /// messages.</summary>
 public sealed class Trace
 {
@@ -14,7 +14,7 @@ public sealed class Trace
     private readonly Action<string>? _listener;
     private ulong _hash = 14695981039346656037UL;
 
-    /// <summary>Creates an empty trace; <paramref name="listener"/> receives each line of the story as it happens.</summary>
+    /// <summary>Creates an empty trace; <paramref name="listener"/> receives each line of the trace as it happens.</summary>
     public Trace(EventHeap events, Action<string>? listener)
     {
         _events = events;
@@ -24,7 +24,7 @@ public sealed class Trace
     /// <summary>Sixteen hexadecimal digits over everything recorded so far.</summary>
     public string Hash => _hash.ToString("x16", CultureInfo.InvariantCulture);
 
-    /// <summary>The last lines of the story.</summary>
+    /// <summary>The last lines of the trace.</summary>
     public IReadOnlyCollection<string> LastLines => _lines;
 
     /// <summary>Adds a fact to the hash.</summary>
@@ -38,7 +38,7 @@ public sealed class Trace
         }
     }
 
-    /// <summary>Adds a line to the story, and to the hash.</summary>
+    /// <summary>Adds a line to the trace, and to the hash.</summary>
     public void Print(string line)
     {
         foreach (char letter in line)

@@ -6,7 +6,7 @@ public enum ExchangeKind
     /// <summary>Gets a lease, opens a session, or takes a lock.</summary>
     Grant,
 
-    /// <summary>Renews it.</summary>
+    /// <summary>Renews the lease.</summary>
     Renewal,
 
     /// <summary>Writes all keys of the lease at once, or writes in the session, or writes with the lock's fence.</summary>
@@ -35,12 +35,12 @@ public enum ExchangeOutcome
     Unknown,
 }
 
-/// <summary>One request to one node, and its answer. Immutable.</summary>
+/// <summary>One request to one node, and its response. Immutable.</summary>
 /// <param name="Kind">What was asked.</param>
 /// <param name="Outcome">What the client was told.</param>
 /// <param name="Node">The node's name.</param>
 /// <param name="SentUs">A time before the request was sent, in microseconds on the clock that all clients share.</param>
-/// <param name="CompletedUs">A time after the answer arrived or the client gave up.</param>
+/// <param name="CompletedUs">A time after the response arrived or the client gave up.</param>
 public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string Node, long SentUs, long CompletedUs)
 {
     /// <summary>The lease that a grant returned. Sessions and locks have one too.</summary>

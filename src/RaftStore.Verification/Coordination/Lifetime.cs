@@ -8,7 +8,7 @@ public sealed record Lifetime(long TtlUs, IReadOnlyList<Exchange> Exchanges)
     /// <summary>Cluster time moves in ticks of 10 ms, which is 1 % of the shortest lease, and a node's clock may run faster than the clients'.</summary>
     private const int ClockErrorPercent = 5;
 
-    /// <summary>The request that began it.</summary>
+    /// <summary>The request that granted it.</summary>
     public Exchange Grant => Exchanges[0];
 
     /// <summary>The part of the time to live that a client can rely on.</summary>

@@ -52,7 +52,7 @@ public static class LockModel
             subject, "overlapped another holder", Invariant($"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"));
     }
 
-    /// <summary>The acknowledged writes and the ones they replaced, which reveal writes whose clients got no answer or a wrong one.</summary>
+    /// <summary>The acknowledged writes and the ones they replaced, which reveal writes whose clients got no response or a wrong one.</summary>
     private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
         foreach (Exchange write in hold.Exchanges.Where(exchange => exchange is { Kind: ExchangeKind.Write, IsDone: true }))

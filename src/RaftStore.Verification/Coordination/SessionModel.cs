@@ -2,7 +2,7 @@ using static System.FormattableString;
 
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>A session's write is applied exactly once, and every repetition gets the same answer.</summary>
+/// <summary>A session's write is applied exactly once, and every repetition gets the same response.</summary>
 /// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. So write N must make version N.</remarks>
 public static class SessionModel
 {

@@ -59,7 +59,7 @@ internal sealed record KeyEvent
     /// <summary>The revision that the effect created; for an event without effect, the store's revision at that time; -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
-    /// <summary>The highest revision in any answer that arrived before this was sent.</summary>
+    /// <summary>The highest revision in any response that arrived before this was sent.</summary>
     public Floor Floor { get; init; } = Floor.None;
 
     public required long From { get; init; }
@@ -69,7 +69,7 @@ internal sealed record KeyEvent
     /// <summary>It took effect. Otherwise it may take effect later or never.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>It reads the past. Its place in the order depends only on the revision, which must have been created before the answer.</summary>
+    /// <summary>It reads the past. Its place in the order depends only on the revision, which must have been created before the response.</summary>
     public bool IsPast { get; init; }
 
     /// <summary>The same event with an unknown outcome: a read proves nothing, and a write may or may not have happened.</summary>

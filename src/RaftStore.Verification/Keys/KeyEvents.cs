@@ -6,7 +6,7 @@ namespace RaftStore.Verification.Keys;
 internal static class KeyEvents
 {
     /// <summary>An operation on one key; null if it proves nothing.</summary>
-    /// <param name="contradiction">How the answer contradicts itself, if it does.</param>
+    /// <param name="contradiction">How the response contradicts itself, if it does.</param>
     public static KeyEvent? Of(Operation operation, Floor floor, out string? contradiction)
     {
         contradiction = null;
@@ -37,7 +37,7 @@ internal static class KeyEvents
     }
 
     /// <summary>What a range operation proves about one of its keys; null if nothing.</summary>
-    /// <param name="item">The key as the answer showed it, or null if the answer did not show it.</param>
+    /// <param name="item">The key as the response showed it, or null if the response did not show it.</param>
     public static KeyEvent? OfRange(Operation operation, ReadItem? item, Floor floor)
     {
         bool isUnknown = operation.Outcome == OperationOutcome.Unknown;
@@ -52,7 +52,7 @@ internal static class KeyEvents
             return Read(blank with { To = operation.CompletedAt, Revision = operation.Revision }, operation, item?.Value, item?.ModRevision ?? 0);
         }
 
-        // The answer does not say which of its keys a deletion found, unless it found none.
+        // The response does not say which of its keys a deletion found, unless it found none.
         return isUnknown ? blank with { Effect = Effect.Delete, IsCertain = false }
             : operation.Changed ? blank with { Effect = Effect.Delete, To = operation.CompletedAt, Revision = operation.Revision }
             : blank with { Requirement = Requirement.Absent, To = operation.CompletedAt, Revision = operation.Revision };

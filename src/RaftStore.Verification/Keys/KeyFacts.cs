@@ -127,7 +127,7 @@ internal sealed class KeyFacts
         write.Revision >= 0 ? write.Revision : write.Written is not null && _revisions.TryGetValue(write.Written, out (long Revision, Operation By) told)
             ? told.Revision : -1;
 
-    /// <summary>The answer that told the revision of a write.</summary>
+    /// <summary>The response that revealed the revision of a write.</summary>
     public Operation WitnessOf(KnownWrite write) => write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
         ? told.By : write.Event.Source;
 

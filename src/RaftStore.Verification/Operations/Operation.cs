@@ -22,10 +22,10 @@ public enum OperationKind
 /// <summary>What the client knows about the outcome.</summary>
 public enum OperationOutcome
 {
-    /// <summary>It was answered. That includes a write whose condition failed: the answer says what it saw.</summary>
+    /// <summary>It was answered. That includes a write whose condition failed: the response says what it saw.</summary>
     Ok,
 
-    /// <summary>It certainly changed nothing, and its answer proves nothing.</summary>
+    /// <summary>It certainly changed nothing, and its response proves nothing.</summary>
     NotApplied,
 
     /// <summary>It may have taken effect, may do so at any later time, or may never do so. Requests still in progress at the end count as unknown.</summary>
@@ -35,7 +35,7 @@ public enum OperationOutcome
 /// <summary>A key as a range read showed it.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Value">Its value.</param>
-/// <param name="ModRevision">The revision that wrote it; -1 if the answer did not say.</param>
+/// <param name="ModRevision">The revision that wrote it; -1 if the response did not say.</param>
 public readonly record struct ReadItem(string Key, string Value, long ModRevision);
 
 /// <summary>A client's request and its outcome. Immutable.</summary>
@@ -60,7 +60,7 @@ public sealed record Operation
     /// <summary>When the request was sent, in any unit of a monotonic clock.</summary>
     public required long InvokedAt { get; init; }
 
-    /// <summary>When the answer arrived, on the same clock; meaningless if the outcome is unknown.</summary>
+    /// <summary>When the response arrived, on the same clock; meaningless if the outcome is unknown.</summary>
     public long CompletedAt { get; init; } = long.MaxValue;
 
     /// <summary>The outcome.</summary>
@@ -75,7 +75,7 @@ public sealed record Operation
     /// <summary>For an answered write: whether it changed the store. False if the condition failed, and for a deletion that found nothing.</summary>
     public bool Changed { get; init; }
 
-    /// <summary>The revision that a write created; for other operations, the store's revision in the answer. -1 if unknown.</summary>
+    /// <summary>The revision that a write created; for other operations, the store's revision in the response. -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
     /// <summary>For a get and a failed condition: the revision that last wrote the key; 0 if the key did not exist, -1 if unknown.</summary>

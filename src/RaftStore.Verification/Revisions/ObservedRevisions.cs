@@ -3,9 +3,9 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Revisions;
 
-/// <summary>Tracks when each revision was first told to any client, over all keys, and checks the requests that were sent later.</summary>
-/// <remarks>The store has a single revision that only grows. A request sent after an answer must come after it: a read is at that revision or a later one,
-/// and a write creates a later one.</remarks>
+/// <summary>Tracks when each revision was first seen by any client, over all keys, and checks the requests that were sent later.</summary>
+/// <remarks>The store has a single revision that only grows. A request sent after a response must come after it: a read is at that revision or a later one, and
+/// a write creates a later one.</remarks>
 internal sealed class ObservedRevisions
 {
     private readonly Operation[] _answered;
@@ -26,7 +26,7 @@ internal sealed class ObservedRevisions
         }
     }
 
-    /// <summary>The highest revision in any answer before a given time.</summary>
+    /// <summary>The highest revision in any response before a given time.</summary>
     public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _answered[index]) : Floor.None;
 
     /// <summary>Finds answers that are older than one given before their request, and impossible revisions.</summary>
@@ -53,7 +53,7 @@ internal sealed class ObservedRevisions
         }
     }
 
-    /// <summary>The highest revision in an answer: its own, or that of an item it shows.</summary>
+    /// <summary>The highest revision in a response: its own, or that of an item it shows.</summary>
     private static long HighestRevision(Operation operation)
     {
         long told = Math.Max(operation.Revision, Math.Max(operation.ModRevision, operation.AtRevision));

@@ -11,13 +11,13 @@ internal enum SearchEnd
     GaveUp,
 }
 
-/// <summary>Searches for an order of one key's operations that respects time and revisions and explains every answer. It uses Wing and Gong's algorithm with
+/// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. It uses Wing and Gong's algorithm with
 /// Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
 /// <remarks>
 /// These rules keep the search short, too. A read that is satisfied is placed at once and never reconsidered: it changes nothing, and could move to the front
 /// of any order that continues from here. A value is not overwritten while some read still has to see it, because it does not come back. Writes of known
-/// revision have a fixed order, and an answer at a revision belongs between two of them. Optional writes are tried only directly before an operation that
-/// does not fit without them (see <see cref="SearchProblem"/>).
+/// revision have a fixed order, and a response at a revision belongs between two of them. Optional writes are tried only directly before an operation that does
+/// not fit without them (see <see cref="SearchProblem"/>).
 /// </remarks>
 internal sealed class LinearizationSearch
 {
@@ -129,7 +129,7 @@ internal sealed class LinearizationSearch
     /// <summary>The value with that number.</summary>
     public string ValueOf(int number) => Array.Find(_operations, operation => operation.Writes == number).Event.Written!;
 
-    /// <summary>Places a read, if its observation is true here.</summary>
+    /// <summary>Places a read if it matches the current state.</summary>
     private bool TryPlaceRead()
     {
         for (int i = _order.First; i >= 0; i = _order.After(i))
@@ -145,10 +145,10 @@ internal sealed class LinearizationSearch
     }
 
     /// <summary>Whether it is certainly safe to place a read here. If it leaves the position's state unchanged, it is safe: in any order that continues from
-    /// here, the operations before it meet the same state without it. Otherwise it still changes nothing for the key, but an answer at revision S forces
-    /// every later write to have a higher revision. If the read fits here, it cannot fit after any later write of known revision; if it saw a value, it
-    /// cannot fit after any later write at all. The remaining case is a key that existed and then did not (or the reverse) between here and the read's other
-    /// place. That requires a put of unknown revision, or, for <see cref="Requirement.NotRevision"/>, any write of unknown revision.</summary>
+    /// here, the operations before it meet the same state without it. Otherwise it still changes nothing for the key, but a response at revision S forces every
+    /// later write to have a higher revision. If the read fits here, it cannot fit after any later write of known revision; if it saw a value, it cannot fit
+    /// after any later write at all. The remaining case is a key that existed and then did not (or the reverse) between here and the read's other place. That
+    /// requires a put of unknown revision, or, for <see cref="Requirement.NotRevision"/>, any write of unknown revision.</summary>
     private bool MayBeForced(in Placed placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is Requirement.Value
             || (placed.Requirement is Requirement.Absent or Requirement.Present && !_problem.HasPutOfUnknownRevision);

@@ -5,11 +5,11 @@ namespace RaftStore.Verification.Search;
 /// <summary>An operation that needs a place in the order.</summary>
 /// <param name="Event">Its observation and its effect.</param>
 /// <param name="From">The earliest time of its effect: when it was sent, or when the write that it saw was sent.</param>
-/// <param name="To">The latest time of its effect: its answer, or the first answer that shows its effect.</param>
+/// <param name="To">The latest time of its effect: its response, or the first response that shows its effect.</param>
 /// <param name="Requirement">What it requires of the state before it.</param>
 /// <param name="RequiredValue">For <see cref="Requirement.Value"/> and <see cref="Requirement.NotRevision"/>: the number of the value, from 1.</param>
 /// <param name="Writes">The number of the value it writes; 0 for a deletion and for an operation without effect.</param>
-/// <param name="Revision">The revision it created, or, if it has no effect, the revision of its answer; -1 if unknown.</param>
+/// <param name="Revision">The revision it created, or, if it has no effect, the revision of its response; -1 if unknown.</param>
 internal readonly record struct Placed(KeyEvent Event, long From, long To, Requirement Requirement, int RequiredValue, int Writes, long Revision)
 {
     public Effect Effect => Event.Effect;
@@ -28,19 +28,19 @@ internal enum OptionalKind
 /// <remarks>
 /// <para>
 /// <b>What is left out, and why that is safe.</b> A write with an unknown outcome whose value some client saw did happen. It becomes an ordinary operation that
-/// ends when its value was first seen. A write that nobody saw is optional. Take any order that explains all answers and in which an optional write u takes
-/// effect. The operation directly after u either looks at the state or does not. If it does not, it overwrites u's effect unseen (only unconditional writes
-/// do not look, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation looks
-/// and is satisfied by u's effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision:
-/// <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation ends after
-/// it was sent. In the same way a deletion is needed only before an operation that found the key absent (or no longer at some revision), or before an
-/// optional put that is conditional on absence and itself needed.
+/// ends when its value was first seen. A write that nobody saw is optional. Take any order that explains all responses and in which an optional write u takes
+/// effect. The operation directly after u either looks at the state or does not. If it does not, it overwrites u's effect unseen (only unconditional writes do
+/// not look, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation looks and
+/// is satisfied by u's effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision:
+/// <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation
+/// ends after it was sent. In the same way a deletion is needed only before an operation that found the key absent (or no longer at some revision), or before
+/// an optional put that is conditional on absence and itself needed.
 /// </para>
 /// <para>
 /// <b>Optional writes of one kind are interchangeable</b>: a deletion leaves nothing and an unseen put leaves some unseen value, so they differ only in the
-/// time from which they are possible. If an order uses a later one before an earlier one of its kind, or instead of it, the two can be swapped. So each kind
-/// is a queue that is used from its front, and a position of the search only counts how many were used. A write conditional on a revision can take effect
-/// only while the key is at that revision, which happens once, so it needs no count.
+/// time from which they are possible. If an order uses a later one before an earlier one of its kind, or instead of it, the two can be swapped. So each kind is
+/// a queue that is used from its front, and a position of the search only counts how many were used. A write conditional on a revision can take effect only
+/// while the key is at that revision, which happens once, so it needs no count.
 /// </para>
 /// </remarks>
 internal sealed class SearchProblem
@@ -82,7 +82,7 @@ internal sealed class SearchProblem
     /// <summary>The number of writes with an unknown outcome that were left out.</summary>
     public int Pruned { get; }
 
-    /// <summary>An answer shows the effect of an operation that had not been sent yet: no order can explain that.</summary>
+    /// <summary>A response shows the effect of an operation that had not been sent yet: no order can explain that.</summary>
     public bool ShowsTheFuture => Array.Exists(Operations, placed => placed.To < placed.From);
 
     /// <summary>The number of written values; they are numbered from 1.</summary>
@@ -150,7 +150,7 @@ internal sealed class SearchProblem
         return new Placed(entry, from, entry.To, need, number, entry.Written is null ? 0 : numbers[entry.Written], revision);
     }
 
-    /// <summary>A write took effect before the first answer that depends on it. This gives an end to writes that had none.</summary>
+    /// <summary>A write took effect before the first response that depends on it. This gives an end to writes that had none.</summary>
     private static void TightenEnds(Placed[] placed, KeyFacts facts, Dictionary<string, int> numbers)
     {
         long[] ends = new long[numbers.Count + 1];

@@ -28,7 +28,7 @@ public sealed class DurableViewTests
             string content = ContentOf(disk.Durable);
             Assert.Equal(ContentOf(disk.CopyDurable()), content);
 
-            // Results read from a platter may be kept until its version changes.
+            // Results read from a durable image may be kept until its version changes.
             if (disk.DurableVersion == version)
             {
                 Assert.Equal(known, content);

@@ -195,7 +195,7 @@ public sealed class SimulatedFileTests
             Seen.AsSpan((sector * Sector)..end).CopyTo(Durable.AsSpan(sector * Sector));
         }
 
-        /// <summary>The platter's contents of a sector, as long as programs can see it; zeros after its end.</summary>
+        /// <summary>The durable image's contents of a sector, as long as programs can see it; zeros after its end.</summary>
         private byte[] PlatterSector(int sector)
         {
             int length = Math.Clamp(Seen.Length - (sector * Sector), 0, Sector);

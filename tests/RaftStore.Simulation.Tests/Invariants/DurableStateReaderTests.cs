@@ -14,7 +14,7 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Tests.Invariants;
 
-/// <summary>A repeated read of a platter skips the parts that the last one has read, and finds the same as a full read.</summary>
+/// <summary>A repeated read of a durable image skips the parts that the last one has read, and finds the same as a full read.</summary>
 public sealed class DurableStateReaderTests
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";

@@ -7,7 +7,7 @@ namespace RaftStore.Verification.Tests.Support;
 /// <param name="Clients">The number of clients, each with one request at a time.</param>
 /// <param name="Keys">The number of keys.</param>
 /// <param name="Operations">The number of operations.</param>
-/// <param name="UnknownShare">How many writes in a thousand lose their answer.</param>
+/// <param name="UnknownShare">How many writes in a thousand lose their response.</param>
 /// <param name="TellsRevisions">Whether answers contain revisions.</param>
 /// <param name="RevisionStep">The distance between revisions; above 1 there is room for the revisions of unknown writes anywhere.</param>
 internal sealed record SimulatedLoad(int Clients, int Keys, int Operations, int UnknownShare, bool TellsRevisions, int RevisionStep = 1)
