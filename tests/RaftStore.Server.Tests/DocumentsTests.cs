@@ -49,7 +49,7 @@ public sealed class DocumentsTests(OneNode node)
         string[] rows = [.. node.Server.Service<HttpApi>().Routes
             .Where(route => route.Name is not ("grpc" or "etcd") && !(route.IsProbe && route.Path.LastIndexOf('/') > 0)).Select(route =>
             $"| `{route.Path.Replace("**", "", StringComparison.Ordinal)}` | {route.Methods} | {NeedOf(route.Needs)} | "
-                + $"{(route.Right == Right.None ? "" : NameOf(route.Right))} |")];
+                + $"{(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |")];
 
         string[] lines = Lines();
         int first = Array.IndexOf(lines, rows[0]);
@@ -57,7 +57,7 @@ public sealed class DocumentsTests(OneNode node)
         Assert.Equal(rows, lines[first..].TakeWhile(line => line.Length > 0));
     }
 
-    private static string NameOf(Right right) => right.ToString().Replace(", OrSelf", ", or the own password", StringComparison.Ordinal).ToLowerInvariant();
+    private static string NameOf(RequiredPermission right) => right.ToString().Replace(", OrSelf", ", or the own password", StringComparison.Ordinal).ToLowerInvariant();
 
     private static string NeedOf(Needs needs) => needs switch
     {

@@ -37,7 +37,7 @@ internal sealed class AccessControl(RequestAuthenticator authenticator, Permissi
         }
 
         Problem? tooMuch = IsLimited(route, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
-        problem = tooMuch ?? problem ?? permissions.Check(new ServiceCall(caller, route.Right));
+        problem = tooMuch ?? problem ?? permissions.Check(new ServiceCall(caller, route.Permission));
         if (route.AdmitsStrangers && problem?.Type == ProblemType.Unauthenticated)
         {
             (caller, problem) = (caller with { Refusal = problem }, null);
@@ -53,7 +53,7 @@ internal sealed class AccessControl(RequestAuthenticator authenticator, Permissi
             problem ??= new Problem(ProblemType.Overloaded, "The audit log cannot be written, and --audit-log-full refuse forbids to go on without it.");
         }
 
-        string action = route.Handle is null || route.Right == Right.Keys ? $"{context.Request.Method} {route.Path.Split("/{")[0]}"
+        string action = route.Handle is null || route.Permission == RequiredPermission.Keys ? $"{context.Request.Method} {route.Path.Split("/{")[0]}"
             : $"{context.Request.Method} {target.Path}";
         AuditEntry entry = new(log, action, caller.Name, caller.From?.ToString())
         {
@@ -82,12 +82,12 @@ internal sealed class AccessControl(RequestAuthenticator authenticator, Permissi
     }
 
     /// <summary>Health checks get through whatever else a client does, and so does administration by those who have the right to it. The lowest bits of
-    /// <see cref="Right"/> are those of <see cref="AdminPermissions"/>.</summary>
+    /// <see cref="RequiredPermission"/> are those of <see cref="AdminPermissions"/>.</summary>
     private bool IsLimited(ApiRoute route, in Caller caller)
     {
         // An operator who changes members must also be able to see them.
-        Right admin = route.Name is "status" or "cluster" && caller.IsKnown ? Right.Members : route.Right & (Right)AdminPermissions.All;
-        return !route.IsUnlimited && (admin == Right.None || permissions.Check(new ServiceCall(caller, admin)) is not null);
+        RequiredPermission admin = route.Name is "status" or "cluster" && caller.IsKnown ? RequiredPermission.Members : route.Permission & (RequiredPermission)AdminPermissions.All;
+        return !route.IsUnlimited && (admin == RequiredPermission.None || permissions.Check(new ServiceCall(caller, admin)) is not null);
     }
 
     private static ClientId ClientOf(HttpContext context, Caller caller)

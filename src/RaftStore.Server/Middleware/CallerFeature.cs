@@ -20,7 +20,7 @@ internal sealed class CallerFeature(Caller caller, AuditEntry? audit)
     }
 
     /// <summary>Describes a call of whoever sent a request.</summary>
-    public static ServiceCall CallOf(HttpContext context, Right right) => context.Features.Get<CallerFeature>() is { } known
+    public static ServiceCall CallOf(HttpContext context, RequiredPermission right) => context.Features.Get<CallerFeature>() is { } known
         ? new ServiceCall(known.Caller, right) { Audit = known.Audit }
         : new ServiceCall(new Caller(0, null, context.Connection.RemoteIpAddress), right);
 }

@@ -29,7 +29,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Permissi
     {
         // Not through context.Connection, which every idle watch would keep in memory.
         Caller nobody = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
-        if (route.Right == Right.None)
+        if (route.Permission == RequiredPermission.None)
         {
             return new((nobody, null));
         }

@@ -70,7 +70,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {
                 // Afterwards this node knows the change, too, whichever one has made it.
-                return outcome.Problem ?? (await ReadAsync(call with { Right = Right.None })).Problem;
+                return outcome.Problem ?? (await ReadAsync(call with { Permission = RequiredPermission.None })).Problem;
             }
         }
     }
@@ -160,7 +160,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         asked.Audit?.NoteAbout(user);
 
         // The cluster's newest users count: this node may be behind.
-        ServiceCall call = new(Caller.Cluster, Right.Known) { WaitsForLeader = asked.WaitsForLeader };
+        ServiceCall call = new(Caller.Cluster, RequiredPermission.Authenticated) { WaitsForLeader = asked.WaitsForLeader };
         (AuthView? rules, Problem? unread) = await ReadAsync(call);
         if (rules is null)
         {
@@ -187,7 +187,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
             return call.Caller.HasOldPassword(rules) ? Permissions.LoginEnded() : null;
         }
 
-        return Permissions.Check(call with { Right = Right.Auth }, rules);
+        return Permissions.Check(call with { Permission = RequiredPermission.Auth }, rules);
     }
 
     private static AuthAccount NewAccount(AuthView rules, string name, bool isToken) =>

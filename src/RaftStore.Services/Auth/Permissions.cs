@@ -7,8 +7,8 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Decides who may do what. Each request is checked here before its handler sees it. Afterwards the rules of the state that it reads or changes apply:
-/// a <see cref="KvView"/> refuses the keys that its reader may not see, and the state machine refuses commands.</summary>
+/// <summary>Authorizes requests before their handlers run. Keys are checked later, by the state that a request reads or changes: a <see cref="KvView"/>
+/// rejects reads, and the state machine rejects commands.</summary>
 internal sealed class Permissions(NodeHost host)
 {
     private AuthView? _rules;
@@ -25,18 +25,18 @@ internal sealed class Permissions(NodeHost host)
     }
 
     /// <summary>Checks a call by the rules that this node knows.</summary>
-    /// <returns>Null if the caller has the right that the call needs; otherwise the error to answer with.</returns>
+    /// <returns>Null if the caller has the required permission; otherwise the error.</returns>
     public Problem? Check(in ServiceCall call) => Check(call, Rules);
 
     /// <summary>Checks a call by the newest rules of the cluster, for a change that does not go through the state machine.</summary>
     public async ValueTask<Problem?> CheckNewestAsync(ServiceCall call, long deadlineMs) =>
         Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
-    /// <summary>This node has just confirmed with the others that its state is the newest.</summary>
+    /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks a read of this node's own state, which may be old. After a start, the node must have heard from the others once. They may have turned
-    /// the checks on while it was away. If it finds no leader and knows of no user or token, it serves what it has, which was open to everybody.</summary>
+    /// <summary>Checks that a stale read is safe. After a start, the node must have heard from the others once: they may have enabled authentication while it
+    /// was down. A node that finds no leader and knows no user or token serves what it has, because that data was open to everybody.</summary>
     /// <returns>Null if its rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {
@@ -46,20 +46,23 @@ internal sealed class Permissions(NodeHost host)
     }
 
     /// <summary>Checks a call.</summary>
-    /// <param name="rules">Who may do what. Null before the node has a state: then there is nothing to protect yet.</param>
+    /// <param name="rules">The users and roles. Null before the node has a state, when there is nothing to protect.</param>
     public static Problem? Check(in ServiceCall call, AuthView? rules)
     {
-        if (call.Right == Right.None || rules is not { IsEnabled: true })
+        if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })
         {
             return null;
         }
 
-        AccountPermissions rights = rules.PermissionsOf(call.Caller.Account);
-        Right missing = call.Right.HasFlag(Right.OrSelf) ? Right.None : call.Right & (Right)AdminPermissions.All & ~(Right)rights.Admin;
-        return !rights.IsAuthenticated ? (call.Caller.IsKnown ? LoginEnded() : Refuse(isKnown: false))
-            : missing != Right.None ? new Problem(ProblemType.Forbidden,
-                $"This needs the right '{missing.ToString().ToLowerInvariant()}', which you do not have.")
-            : null;
+        AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
+        if (!granted.IsAuthenticated)
+        {
+            return call.Caller.IsKnown ? LoginEnded() : Refuse(isKnown: false);
+        }
+
+        AdminPermissions missing = (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All) & ~granted.Admin;
+        return missing == AdminPermissions.None || call.Permission.HasFlag(RequiredPermission.OrSelf) ? null
+            : new Problem(ProblemType.Forbidden, $"This needs the right '{missing.ToString().ToLowerInvariant()}', which you do not have.");
     }
 
     /// <inheritdoc cref="Outcomes.Denied"/>

@@ -4,10 +4,10 @@ namespace RaftStore.Services.Auth;
 
 /// <summary>Who calls the service, with which right, and the deadline.</summary>
 /// <param name="Caller">Who calls.</param>
-/// <param name="Right">The right that they need: that of the route.</param>
+/// <param name="Permission">The right that they need: that of the route.</param>
 /// <param name="DeadlineMs">The latest time for an answer, on the node's clock in milliseconds. The node's own timeout applies as well, and starts when the
 /// service is called.</param>
-internal readonly record struct ServiceCall(Caller Caller, Right Right, long DeadlineMs = long.MaxValue)
+internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Permission, long DeadlineMs = long.MaxValue)
 {
     /// <summary>What a write requires in addition to its own conditions; null for nothing.</summary>
     public WriteGuard? Guard { get; init; }

@@ -14,7 +14,7 @@ namespace RaftStore.Services.Leases;
 internal sealed class LeaseService(NodeHost host, KvService store, Permissions permissions)
 {
     private readonly LeaseRenewals _renewals =
-        new(async ids => await store.WriteAsync(new ServiceCall(Caller.Cluster, Right.Known), new RenewLeasesCommand(ids)));
+        new(async ids => await store.WriteAsync(new ServiceCall(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids)));
 
     private KvView? View => host.StartedReplica.View;
 

@@ -10,6 +10,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Tests.Fuzzing;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Fuzzing;

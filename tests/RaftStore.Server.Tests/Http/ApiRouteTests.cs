@@ -36,5 +36,5 @@ public sealed class ApiRouteTests
     public void Has_PartOfAMethod_IsFalse(string method, bool expected) => Assert.Equal(expected, Route("/v1/x").Has(method));
 
     private static ApiRoute Route(string template)
-        => new("x", template, "GET, HEAD, PATCH", Needs.Nothing, Right.None, (_, _) => ValueTask.FromResult<Problem?>(null));
+        => new("x", template, "GET, HEAD, PATCH", Needs.Nothing, RequiredPermission.None, (_, _) => ValueTask.FromResult<Problem?>(null));
 }

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using RaftStore.Kv.Commands;
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Tests.Http;
 

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -14,7 +15,7 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
     private const int MaxBytes = 4 << 20;
 
     private static readonly ApiRoute Route
-        = new("x", "/v1/x", "POST", Needs.Nothing, Right.None, (_, _) => ValueTask.FromResult<Problem?>(null)) { BodyLimit = BodyLimits.Json(MaxBytes) };
+        = new("x", "/v1/x", "POST", Needs.Nothing, RequiredPermission.None, (_, _) => ValueTask.FromResult<Problem?>(null)) { BodyLimit = BodyLimits.Json(MaxBytes) };
 
     private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>());
 

@@ -1,6 +1,6 @@
 using System.Buffers.Text;
 using System.Text;
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Tests.Http;
 

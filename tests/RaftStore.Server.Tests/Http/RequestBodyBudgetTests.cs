@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 using System.Net;
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 

@@ -34,8 +34,8 @@ public sealed class RequestPipelineTests : IDisposable
         _gate = new RequestGate(host, settings, common, _stopping.Token);
         _limits = new ClientLimits(settings);
         RouteTable routes = new(
-            [new ApiRoute("other", Path, "POST", Needs.State, Right.Keys, Handle: null)],
-            new ApiRoute("elsewhere", "", "", Needs.Nothing, Right.None, (_, _) => ValueTask.FromResult<Problem?>(new Problem(ProblemType.NotFound, "no"))));
+            [new ApiRoute("other", Path, "POST", Needs.State, RequiredPermission.Keys, Handle: null)],
+            new ApiRoute("elsewhere", "", "", Needs.Nothing, RequiredPermission.None, (_, _) => ValueTask.FromResult<Problem?>(new Problem(ProblemType.NotFound, "no"))));
         _metrics = new HttpMetrics([.. routes.All]);
         _pipeline = new RequestPipeline(
             (context, _) =>

@@ -1,4 +1,4 @@
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Tests.Http;
 

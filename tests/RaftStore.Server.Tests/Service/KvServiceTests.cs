@@ -13,7 +13,7 @@ namespace RaftStore.Server.Tests.Service;
 [Collection(OneNodeCollection.Name)]
 public sealed class KvServiceTests(OneNode node)
 {
-    private static readonly ServiceCall Call = new(default, Right.Keys);
+    private static readonly ServiceCall Call = new(default, RequiredPermission.Keys);
 
     private readonly KvService _store = node.Server.Service<KvService>();
 

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using RaftStore.Kv;
 using RaftStore.Node;
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Service;

@@ -20,7 +20,7 @@ public sealed class PermissionTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
-        string[] rights = [.. Enum.GetValues<Right>().Where(right => right is not (Right.None or Right.Known or Right.Keys or Right.OrSelf)).Select(NameOf)];
+        string[] rights = [.. Enum.GetValues<RequiredPermission>().Where(right => right is not (RequiredPermission.None or RequiredPermission.Authenticated or RequiredPermission.Keys or RequiredPermission.OrSelf)).Select(NameOf)];
         await SaveAsync("PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await SaveAsync("PUT /v1/auth/roles/keys", $$"""{"permissions":[{"prefix":"{{RouteExamples.Prefix}}","access":"readwrite"}]}""");
         await SaveAsync("PUT /v1/auth/roles/other", """{"permissions":[{"prefix":"open","access":"readwrite"}]}""");
@@ -66,26 +66,26 @@ public sealed class PermissionTests : IAsyncLifetime
     /// <summary>Callers, by their role, and how they must be refused; 0 if they must be served.</summary>
     private static IEnumerable<(string? Role, int Refusal)> Callers(ApiRoute route)
     {
-        yield return (null, route.Right == Right.None ? 0 : 401);
+        yield return (null, route.Permission == RequiredPermission.None ? 0 : 401);
         if (RouteExamples.IsStream(route))
         {
             yield break;
         }
 
-        yield return ("other", route.Right is Right.None or Right.Known ? 0 : 403);
+        yield return ("other", route.Permission is RequiredPermission.None or RequiredPermission.Authenticated ? 0 : 403);
         yield return ("root", 0);
-        if (route.Right == Right.Keys)
+        if (route.Permission == RequiredPermission.Keys)
         {
             yield return ("keys", 0);
         }
-        else if (route.Right is not (Right.None or Right.Known))
+        else if (route.Permission is not (RequiredPermission.None or RequiredPermission.Authenticated))
         {
-            yield return (NameOf(route.Right), 0);
-            yield return ($"not-{NameOf(route.Right)}", 403);
+            yield return (NameOf(route.Permission), 0);
+            yield return ($"not-{NameOf(route.Permission)}", 403);
         }
     }
 
-    private static string NameOf(Right right) => (right & ~Right.OrSelf).ToString().ToLowerInvariant();
+    private static string NameOf(RequiredPermission right) => (right & ~RequiredPermission.OrSelf).ToString().ToLowerInvariant();
 
     /// <summary>Asks for a route.</summary>
     /// <returns>401 or 403 if the caller was refused; otherwise 0.</returns>

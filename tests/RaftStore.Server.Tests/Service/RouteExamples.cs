@@ -64,10 +64,10 @@ internal static class RouteExamples
     /// <summary>Makes a request for a route.</summary>
     public static HttpRequestMessage Make(Uri address, ApiRoute route, string method)
     {
-        bool opensKeys = route.Right == Right.Keys;
+        bool opensKeys = route.Permission == RequiredPermission.Keys;
 
         // Whether a request is about the caller's own account shows only if it is well-formed.
-        bool isAboutUser = route.Right.HasFlag(Right.OrSelf);
+        bool isAboutUser = route.Permission.HasFlag(RequiredPermission.OrSelf);
         if (route.Handle is null)
         {
             return MakeGrpc(address, route.Path, opensKeys ? Find(message => message.Method == route.Path, route.Path).Protobuf : isAboutUser ? [] : [0xFF]);

@@ -1,5 +1,5 @@
 using System.Globalization;
-using RaftStore.Server.Startup;
+using RaftStore.Cluster.Hosting;
 
 namespace RaftStore.Server.Tests.Startup;
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Support;

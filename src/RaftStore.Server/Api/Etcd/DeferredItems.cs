@@ -3,7 +3,7 @@ using System.Numerics;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -3,6 +3,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd.Backups;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
@@ -41,7 +42,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>
         Routes =
         [
             .. _methods.SelectMany(method => method.ToRoutes(gateway)),
-            new ApiRoute("etcd", "/version", "GET", Needs.Nothing, Right.None, maintenance.VersionAsync) { IsProbe = true },
+            new ApiRoute("etcd", "/version", "GET", Needs.Nothing, RequiredPermission.None, maintenance.VersionAsync) { IsProbe = true },
         ];
     }
 
@@ -50,7 +51,7 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>
 
     /// <summary>Called when a gRPC call begins to arrive.</summary>
     public void Begin(HttpContext context, in ApiRequest request)
-        => _guard.Memory.Watch(context, isPublic: request.Route.Right == Right.None || request.Caller.Refusal is not null);
+        => _guard.Memory.Watch(context, isPublic: request.Route.Permission == RequiredPermission.None || request.Caller.Refusal is not null);
 
     /// <inheritdoc/>
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<EtcdApi> context)
@@ -69,23 +70,23 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>
         EtcdWatchService watches = new(host, store, watching, guard.Memory, TimeSpan.FromMilliseconds(settings.EtcdProgressMs));
         return
         [
-            new UnaryMethod<RangeRequest, RangeResponse>(EtcdMethods.Range, Right.Keys, keys.RangeAsync, "/kv/range"),
-            new StreamMethod<RangeRequest, RangeStreamResponse>(EtcdMethods.RangeStream, Right.Keys, keys.RangeStreamAsync) { IsLongRunning = false },
-            new UnaryMethod<PutRequest, PutResponse>(EtcdMethods.Put, Right.Keys, keys.PutAsync, "/kv/put"),
-            new UnaryMethod<DeleteRangeRequest, DeleteRangeResponse>(EtcdMethods.DeleteRange, Right.Keys, keys.DeleteRangeAsync, "/kv/deleterange"),
-            new UnaryMethod<TxnRequest, TxnResponse>(EtcdMethods.Txn, Right.Keys, transactions.TxnAsync, "/kv/txn"),
-            new UnaryMethod<CompactionRequest, CompactionResponse>(EtcdMethods.Compact, Right.Settings, keys.CompactAsync, "/kv/compaction"),
-            new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, Right.Keys, watches.WatchAsync, "/watch") { AdmitsStrangers = true },
-            new UnaryMethod<LockRequest, LockResponse>(EtcdMethods.Lock, Right.Keys, queues.LockAsync, "/lock/lock") { IsLongRunning = true },
-            new UnaryMethod<UnlockRequest, HeaderResponse>(EtcdMethods.Unlock, Right.Keys, queues.UnlockAsync, "/lock/unlock"),
-            new UnaryMethod<CampaignRequest, CampaignResponse>(EtcdMethods.Campaign, Right.Keys, queues.CampaignAsync, "/election/campaign")
+            new UnaryMethod<RangeRequest, RangeResponse>(EtcdMethods.Range, RequiredPermission.Keys, keys.RangeAsync, "/kv/range"),
+            new StreamMethod<RangeRequest, RangeStreamResponse>(EtcdMethods.RangeStream, RequiredPermission.Keys, keys.RangeStreamAsync) { IsLongRunning = false },
+            new UnaryMethod<PutRequest, PutResponse>(EtcdMethods.Put, RequiredPermission.Keys, keys.PutAsync, "/kv/put"),
+            new UnaryMethod<DeleteRangeRequest, DeleteRangeResponse>(EtcdMethods.DeleteRange, RequiredPermission.Keys, keys.DeleteRangeAsync, "/kv/deleterange"),
+            new UnaryMethod<TxnRequest, TxnResponse>(EtcdMethods.Txn, RequiredPermission.Keys, transactions.TxnAsync, "/kv/txn"),
+            new UnaryMethod<CompactionRequest, CompactionResponse>(EtcdMethods.Compact, RequiredPermission.Settings, keys.CompactAsync, "/kv/compaction"),
+            new StreamMethod<WatchRequest, WatchResponse>(EtcdMethods.Watch, RequiredPermission.Keys, watches.WatchAsync, "/watch") { AdmitsStrangers = true },
+            new UnaryMethod<LockRequest, LockResponse>(EtcdMethods.Lock, RequiredPermission.Keys, queues.LockAsync, "/lock/lock") { IsLongRunning = true },
+            new UnaryMethod<UnlockRequest, HeaderResponse>(EtcdMethods.Unlock, RequiredPermission.Keys, queues.UnlockAsync, "/lock/unlock"),
+            new UnaryMethod<CampaignRequest, CampaignResponse>(EtcdMethods.Campaign, RequiredPermission.Keys, queues.CampaignAsync, "/election/campaign")
             {
                 IsLongRunning = true,
             },
-            new UnaryMethod<ProclaimRequest, HeaderResponse>(EtcdMethods.Proclaim, Right.Keys, queues.ProclaimAsync, "/election/proclaim"),
-            new UnaryMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Leader, Right.Keys, queues.LeaderAsync, "/election/leader"),
-            new StreamMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Observe, Right.Keys, queues.ObserveAsync, "/election/observe"),
-            new UnaryMethod<ResignRequest, HeaderResponse>(EtcdMethods.Resign, Right.Keys, queues.ResignAsync, "/election/resign"),
+            new UnaryMethod<ProclaimRequest, HeaderResponse>(EtcdMethods.Proclaim, RequiredPermission.Keys, queues.ProclaimAsync, "/election/proclaim"),
+            new UnaryMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Leader, RequiredPermission.Keys, queues.LeaderAsync, "/election/leader"),
+            new StreamMethod<LeaderRequest, LeaderResponse>(EtcdMethods.Observe, RequiredPermission.Keys, queues.ObserveAsync, "/election/observe"),
+            new UnaryMethod<ResignRequest, HeaderResponse>(EtcdMethods.Resign, RequiredPermission.Keys, queues.ResignAsync, "/election/resign"),
         ];
     }
 
@@ -94,14 +95,14 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>
         EtcdLeaseService leases = new(host, store, renewals, settings);
         return
         [
-            new UnaryMethod<LeaseGrantRequest, LeaseGrantResponse>(EtcdMethods.LeaseGrant, Right.Known, leases.GrantAsync, "/lease/grant"),
+            new UnaryMethod<LeaseGrantRequest, LeaseGrantResponse>(EtcdMethods.LeaseGrant, RequiredPermission.Authenticated, leases.GrantAsync, "/lease/grant"),
             new UnaryMethod<LeaseRevokeRequest, LeaseRevokeResponse>(
-                EtcdMethods.LeaseRevoke, Right.Known, leases.RevokeAsync, "/lease/revoke", "/kv/lease/revoke"),
-            new StreamMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(EtcdMethods.LeaseKeepAlive, Right.Known, leases.KeepAliveAsync, "/lease/keepalive"),
+                EtcdMethods.LeaseRevoke, RequiredPermission.Authenticated, leases.RevokeAsync, "/lease/revoke", "/kv/lease/revoke"),
+            new StreamMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(EtcdMethods.LeaseKeepAlive, RequiredPermission.Authenticated, leases.KeepAliveAsync, "/lease/keepalive"),
             new UnaryMethod<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(
-                EtcdMethods.LeaseTimeToLive, Right.Known, leases.TimeToLiveAsync, "/lease/timetolive", "/kv/lease/timetolive"),
+                EtcdMethods.LeaseTimeToLive, RequiredPermission.Authenticated, leases.TimeToLiveAsync, "/lease/timetolive", "/kv/lease/timetolive"),
             new UnaryMethod<LeaseLeasesRequest, LeaseLeasesResponse>(
-                EtcdMethods.LeaseLeases, Right.Known, leases.LeasesAsync, "/lease/leases", "/kv/lease/leases"),
+                EtcdMethods.LeaseLeases, RequiredPermission.Authenticated, leases.LeasesAsync, "/lease/leases", "/kv/lease/leases"),
         ];
     }
 
@@ -110,11 +111,11 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>
         EtcdClusterService members = new(host, store, membership, usesTls: settings.PeerTls is not null);
         return
         [
-            new UnaryMethod<MemberListRequest, MembersResponse>(EtcdMethods.MemberList, Right.Known, members.ListAsync, "/cluster/member/list"),
-            new UnaryMethod<MemberAddRequest, MemberAddResponse>(EtcdMethods.MemberAdd, Right.Members, members.AddAsync, "/cluster/member/add"),
-            new UnaryMethod<MemberIdRequest, MembersResponse>(EtcdMethods.MemberRemove, Right.Members, members.RemoveAsync, "/cluster/member/remove"),
-            new UnaryMethod<MemberUpdateRequest, MembersResponse>(EtcdMethods.MemberUpdate, Right.Members, members.UpdateAsync, "/cluster/member/update"),
-            new UnaryMethod<MemberIdRequest, MembersResponse>(EtcdMethods.MemberPromote, Right.Members, members.PromoteAsync, "/cluster/member/promote"),
+            new UnaryMethod<MemberListRequest, MembersResponse>(EtcdMethods.MemberList, RequiredPermission.Authenticated, members.ListAsync, "/cluster/member/list"),
+            new UnaryMethod<MemberAddRequest, MemberAddResponse>(EtcdMethods.MemberAdd, RequiredPermission.Members, members.AddAsync, "/cluster/member/add"),
+            new UnaryMethod<MemberIdRequest, MembersResponse>(EtcdMethods.MemberRemove, RequiredPermission.Members, members.RemoveAsync, "/cluster/member/remove"),
+            new UnaryMethod<MemberUpdateRequest, MembersResponse>(EtcdMethods.MemberUpdate, RequiredPermission.Members, members.UpdateAsync, "/cluster/member/update"),
+            new UnaryMethod<MemberIdRequest, MembersResponse>(EtcdMethods.MemberPromote, RequiredPermission.Members, members.PromoteAsync, "/cluster/member/promote"),
         ];
     }
 
@@ -123,40 +124,40 @@ internal sealed class EtcdApi : IServiceMethodProvider<EtcdApi>
         return
         [
             new UnaryMethod<EmptyRequest, StatusResponse>(
-                EtcdMethods.Status, Right.None, maintenance.StatusAsync, "/maintenance/status") { Needs = Needs.Cluster },
+                EtcdMethods.Status, RequiredPermission.None, maintenance.StatusAsync, "/maintenance/status") { Needs = Needs.Cluster },
             new UnaryMethod<AlarmRequest, AlarmResponse>(
-                EtcdMethods.Alarm, Right.Known, maintenance.AlarmAsync, "/maintenance/alarm") { Needs = Needs.Cluster },
-            new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.Defragment, Right.Settings, maintenance.DefragmentAsync, "/maintenance/defragment"),
-            new UnaryMethod<EmptyRequest, HashResponse>(EtcdMethods.Hash, Right.Snapshot, maintenance.HashAsync, "/maintenance/hash"),
-            new UnaryMethod<HashKvRequest, HashResponse>(EtcdMethods.HashKv, Right.Snapshot, maintenance.HashKvAsync, "/maintenance/hashkv"),
-            new StreamMethod<EmptyRequest, SnapshotResponse>(EtcdMethods.Snapshot, Right.Snapshot, snapshots.SnapshotAsync, "/maintenance/snapshot"),
+                EtcdMethods.Alarm, RequiredPermission.Authenticated, maintenance.AlarmAsync, "/maintenance/alarm") { Needs = Needs.Cluster },
+            new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.Defragment, RequiredPermission.Settings, maintenance.DefragmentAsync, "/maintenance/defragment"),
+            new UnaryMethod<EmptyRequest, HashResponse>(EtcdMethods.Hash, RequiredPermission.Snapshot, maintenance.HashAsync, "/maintenance/hash"),
+            new UnaryMethod<HashKvRequest, HashResponse>(EtcdMethods.HashKv, RequiredPermission.Snapshot, maintenance.HashKvAsync, "/maintenance/hashkv"),
+            new StreamMethod<EmptyRequest, SnapshotResponse>(EtcdMethods.Snapshot, RequiredPermission.Snapshot, snapshots.SnapshotAsync, "/maintenance/snapshot"),
             new UnaryMethod<MoveLeaderRequest, HeaderResponse>(
-                EtcdMethods.MoveLeader, Right.Members, maintenance.MoveLeaderAsync, "/maintenance/transfer-leadership"),
-            new UnaryMethod<DowngradeRequest, HeaderResponse>(EtcdMethods.Downgrade, Right.Settings, EtcdMaintenanceService.DowngradeAsync, "/maintenance/downgrade"),
+                EtcdMethods.MoveLeader, RequiredPermission.Members, maintenance.MoveLeaderAsync, "/maintenance/transfer-leadership"),
+            new UnaryMethod<DowngradeRequest, HeaderResponse>(EtcdMethods.Downgrade, RequiredPermission.Settings, EtcdMaintenanceService.DowngradeAsync, "/maintenance/downgrade"),
             new UnaryMethod<HealthCheckRequest, HealthCheckResponse>(
-                EtcdMethods.HealthCheck, Right.None, maintenance.CheckHealthAsync) { Needs = Needs.Nothing },
+                EtcdMethods.HealthCheck, RequiredPermission.None, maintenance.CheckHealthAsync) { Needs = Needs.Nothing },
         ];
     }
 
     private static EtcdMethod[] Auth(EtcdAuthService auth) =>
     [
-        new UnaryMethod<AuthenticateRequest, AuthenticateResponse>(EtcdMethods.Authenticate, Right.None, auth.AuthenticateAsync, "/auth/authenticate"),
-        new UnaryMethod<EmptyRequest, AuthStatusResponse>(EtcdMethods.AuthStatus, Right.None, auth.StatusAsync, "/auth/status"),
-        new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.AuthEnable, Right.Auth, auth.EnableAsync, "/auth/enable"),
-        new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.AuthDisable, Right.Auth, auth.DisableAsync, "/auth/disable"),
-        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserAdd, Right.Auth, auth.AddUserAsync, "/auth/user/add"),
-        new UnaryMethod<AuthNameRequest, AuthRolesResponse>(EtcdMethods.UserGet, Right.Known, auth.GetUserAsync, "/auth/user/get"),
-        new UnaryMethod<EmptyRequest, AuthUsersResponse>(EtcdMethods.UserList, Right.Auth, auth.ListUsersAsync, "/auth/user/list"),
-        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserDelete, Right.Auth, auth.DeleteUserAsync, "/auth/user/delete"),
+        new UnaryMethod<AuthenticateRequest, AuthenticateResponse>(EtcdMethods.Authenticate, RequiredPermission.None, auth.AuthenticateAsync, "/auth/authenticate"),
+        new UnaryMethod<EmptyRequest, AuthStatusResponse>(EtcdMethods.AuthStatus, RequiredPermission.None, auth.StatusAsync, "/auth/status"),
+        new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.AuthEnable, RequiredPermission.Auth, auth.EnableAsync, "/auth/enable"),
+        new UnaryMethod<EmptyRequest, HeaderResponse>(EtcdMethods.AuthDisable, RequiredPermission.Auth, auth.DisableAsync, "/auth/disable"),
+        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserAdd, RequiredPermission.Auth, auth.AddUserAsync, "/auth/user/add"),
+        new UnaryMethod<AuthNameRequest, AuthRolesResponse>(EtcdMethods.UserGet, RequiredPermission.Authenticated, auth.GetUserAsync, "/auth/user/get"),
+        new UnaryMethod<EmptyRequest, AuthUsersResponse>(EtcdMethods.UserList, RequiredPermission.Auth, auth.ListUsersAsync, "/auth/user/list"),
+        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.UserDelete, RequiredPermission.Auth, auth.DeleteUserAsync, "/auth/user/delete"),
         new UnaryMethod<UserChangePasswordRequest, HeaderResponse>(
-            EtcdMethods.UserChangePassword, Right.Auth | Right.OrSelf, auth.ChangePasswordAsync, "/auth/user/changepw"),
-        new UnaryMethod<UserGrantRoleRequest, HeaderResponse>(EtcdMethods.UserGrantRole, Right.Auth, auth.GrantRoleAsync, "/auth/user/grant"),
-        new UnaryMethod<UserRevokeRoleRequest, HeaderResponse>(EtcdMethods.UserRevokeRole, Right.Auth, auth.RevokeRoleAsync, "/auth/user/revoke"),
-        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.RoleAdd, Right.Auth, auth.AddRoleAsync, "/auth/role/add"),
-        new UnaryMethod<AuthRoleRequest, AuthRoleGetResponse>(EtcdMethods.RoleGet, Right.Known, auth.GetRoleAsync, "/auth/role/get"),
-        new UnaryMethod<EmptyRequest, AuthRolesResponse>(EtcdMethods.RoleList, Right.Auth, auth.ListRolesAsync, "/auth/role/list"),
-        new UnaryMethod<AuthRoleRequest, HeaderResponse>(EtcdMethods.RoleDelete, Right.Auth, auth.DeleteRoleAsync, "/auth/role/delete"),
-        new UnaryMethod<RoleGrantPermissionRequest, HeaderResponse>(EtcdMethods.RoleGrantPermission, Right.Auth, auth.GrantPermissionAsync, "/auth/role/grant"),
-        new UnaryMethod<AuthRoleRequest, HeaderResponse>(EtcdMethods.RoleRevokePermission, Right.Auth, auth.RevokePermissionAsync, "/auth/role/revoke"),
+            EtcdMethods.UserChangePassword, RequiredPermission.Auth | RequiredPermission.OrSelf, auth.ChangePasswordAsync, "/auth/user/changepw"),
+        new UnaryMethod<UserGrantRoleRequest, HeaderResponse>(EtcdMethods.UserGrantRole, RequiredPermission.Auth, auth.GrantRoleAsync, "/auth/user/grant"),
+        new UnaryMethod<UserRevokeRoleRequest, HeaderResponse>(EtcdMethods.UserRevokeRole, RequiredPermission.Auth, auth.RevokeRoleAsync, "/auth/user/revoke"),
+        new UnaryMethod<AuthNameRequest, HeaderResponse>(EtcdMethods.RoleAdd, RequiredPermission.Auth, auth.AddRoleAsync, "/auth/role/add"),
+        new UnaryMethod<AuthRoleRequest, AuthRoleGetResponse>(EtcdMethods.RoleGet, RequiredPermission.Authenticated, auth.GetRoleAsync, "/auth/role/get"),
+        new UnaryMethod<EmptyRequest, AuthRolesResponse>(EtcdMethods.RoleList, RequiredPermission.Auth, auth.ListRolesAsync, "/auth/role/list"),
+        new UnaryMethod<AuthRoleRequest, HeaderResponse>(EtcdMethods.RoleDelete, RequiredPermission.Auth, auth.DeleteRoleAsync, "/auth/role/delete"),
+        new UnaryMethod<RoleGrantPermissionRequest, HeaderResponse>(EtcdMethods.RoleGrantPermission, RequiredPermission.Auth, auth.GrantPermissionAsync, "/auth/role/grant"),
+        new UnaryMethod<AuthRoleRequest, HeaderResponse>(EtcdMethods.RoleRevokePermission, RequiredPermission.Auth, auth.RevokePermissionAsync, "/auth/role/revoke"),
     ];
 }

@@ -72,14 +72,14 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
     /// <summary>Shows a user's roles. Everybody may see their own.</summary>
     public async Task<AuthRolesResponse> GetUserAsync(EtcdCall call, AuthNameRequest request)
     {
-        AuthView rules = await ReadAsync(call, request.Name == call.Service.Caller.Name ? Right.Known : Right.Auth);
+        AuthView rules = await ReadAsync(call, request.Name == call.Service.Caller.Name ? RequiredPermission.Authenticated : RequiredPermission.Auth);
         return new AuthRolesResponse { Header = host.Header(), Roles = [.. FindUser(rules, request.Name).Roles.Order(StringComparer.Ordinal)] };
     }
 
     /// <summary>Lists the users.</summary>
     public async Task<AuthUsersResponse> ListUsersAsync(EtcdCall call, EmptyRequest request)
     {
-        AuthView rules = await ReadAsync(call, Right.Auth);
+        AuthView rules = await ReadAsync(call, RequiredPermission.Auth);
         return new AuthUsersResponse { Header = host.Header(), Users = [.. rules.Accounts.Where(account => !account.IsToken).Select(user => user.Name)] };
     }
 
@@ -121,9 +121,9 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
     /// <summary>Shows what a role may do. Everybody may see their own roles.</summary>
     public async Task<AuthRoleGetResponse> GetRoleAsync(EtcdCall call, AuthRoleRequest request)
     {
-        AuthView rules = await ReadAsync(call, Right.Known);
+        AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
         if (rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) != true
-            && Permissions.Check(call.Service with { Right = Right.Auth }, rules) is { } refused)
+            && Permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused)
         {
             throw EtcdErrors.Of(refused);
         }
@@ -134,7 +134,7 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
     /// <summary>Lists the roles.</summary>
     public async Task<AuthRolesResponse> ListRolesAsync(EtcdCall call, EmptyRequest request)
     {
-        AuthView rules = await ReadAsync(call, Right.Auth);
+        AuthView rules = await ReadAsync(call, RequiredPermission.Auth);
         return new AuthRolesResponse { Header = host.Header(), Roles = [.. rules.Roles.Select(role => role.Name)] };
     }
 
@@ -206,9 +206,9 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
         return hash ?? throw EtcdErrors.Of(unusable!);
     }
 
-    private async Task<AuthView> ReadAsync(EtcdCall call, Right right)
+    private async Task<AuthView> ReadAsync(EtcdCall call, RequiredPermission right)
     {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(call.Service with { Right = right });
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(call.Service with { Permission = right });
         return rules ?? throw EtcdErrors.Of(refused!);
     }
 

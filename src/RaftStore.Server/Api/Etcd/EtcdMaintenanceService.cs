@@ -10,8 +10,8 @@ using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Roles;
-using RaftStore.Server.Api.Http;
-using RaftStore.Server.Health;
+using RaftStore.Server.Middleware;
+using RaftStore.Server.Telemetry;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -89,7 +89,7 @@ internal sealed class EtcdMaintenanceService(NodeService host, KvService store, 
         }
 
         KvSettingChange change = new(KvSetting.Find("readOnly")!, isSet ? 1 : 0);
-        return (await store.ChangeSettingsAsync(call.Service with { Right = Right.Settings }, [change])).Problem is { } refused
+        return (await store.ChangeSettingsAsync(call.Service with { Permission = RequiredPermission.Settings }, [change])).Problem is { } refused
             ? throw EtcdErrors.Of(refused) : ToResponse([request.Alarm]);
 
         AlarmResponse ToResponse(IEnumerable<AlarmType> alarms)

@@ -13,7 +13,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// <param name="method">The gRPC method.</param>
 /// <param name="right">The right that a caller must have.</param>
 /// <param name="json">Its paths in the JSON API, after the version.</param>
-internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
+internal abstract class EtcdMethod(IMethod method, RequiredPermission right, string[] json)
 {
     private static readonly string[] Versions = ["/v3", "/v3beta"];
 
@@ -43,7 +43,7 @@ internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
                from path in json
                select new ApiRoute("etcd", version + path, "POST", Needs, right, (context, request) => HandleAsync(gateway, context, request))
                {
-                   BodyLimit = right == Right.None ? CallMemory.CheckPublicAsync : gateway.BodyLimit,
+                   BodyLimit = right == RequiredPermission.None ? CallMemory.CheckPublicAsync : gateway.BodyLimit,
                    IsEtcd = true,
                    IsLongRunning = IsLongRunning,
                    AdmitsStrangers = AdmitsStrangers,
@@ -64,7 +64,7 @@ internal abstract class EtcdMethod(IMethod method, Right right, string[] json)
 
 /// <summary>A method with one request and one answer.</summary>
 internal sealed class UnaryMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, Right right, Func<EtcdCall, TRequest, Task<TResponse>> answer, params string[] json)
+    Method<TRequest, TResponse> method, RequiredPermission right, Func<EtcdCall, TRequest, Task<TResponse>> answer, params string[] json)
     : EtcdMethod(method, right, json)
     where TRequest : class, new()
     where TResponse : class, new()
@@ -104,7 +104,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 
 /// <summary>A method with many answers, and one or many requests.</summary>
 internal sealed class StreamMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, Right right, Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> answer,
+    Method<TRequest, TResponse> method, RequiredPermission right, Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> answer,
     params string[] json)
     : EtcdMethod(method, right, json)
     where TRequest : class, new()
@@ -112,7 +112,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(
 {
     /// <summary>Makes a method with one request.</summary>
     public StreamMethod(
-        Method<TRequest, TResponse> method, Right right, Func<EtcdCall, TRequest, IServerStreamWriter<TResponse>, Task> answer, params string[] json)
+        Method<TRequest, TResponse> method, RequiredPermission right, Func<EtcdCall, TRequest, IServerStreamWriter<TResponse>, Task> answer, params string[] json)
         : this(method, right, (call, requests, answers) => AnswerOneAsync(call, requests, answers, answer), json)
     {
     }

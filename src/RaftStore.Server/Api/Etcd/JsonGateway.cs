@@ -7,6 +7,7 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

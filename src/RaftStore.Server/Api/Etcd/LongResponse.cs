@@ -4,6 +4,7 @@ using System.IO.Pipelines;
 using DotNext.Buffers;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -4,6 +4,7 @@ using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Status;

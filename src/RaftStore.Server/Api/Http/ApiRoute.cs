@@ -1,4 +1,5 @@
 using RaftStore.Server.Metrics;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 
@@ -29,9 +30,9 @@ internal enum Needs
 /// <param name="Path">The path. <c>{…}</c> matches one segment, <c>{**…}</c> the whole rest.</param>
 /// <param name="Methods">The allowed methods, as in an <c>Allow</c> header.</param>
 /// <param name="Needs">What the node must be able to do.</param>
-/// <param name="Right">The right that a caller must have.</param>
+/// <param name="Permission">The right that a caller must have.</param>
 /// <param name="Handle">Answers a request. Null if the next middleware answers instead.</param>
-internal sealed record ApiRoute(string Name, string Path, string Methods, Needs Needs, Right Right, ApiHandler? Handle)
+internal sealed record ApiRoute(string Name, string Path, string Methods, Needs Needs, RequiredPermission Permission, ApiHandler? Handle)
 {
     private readonly string _before = Path.Split('{')[0];
     private readonly string _after = Path.Split('}') is [_, string rest] ? rest : "";

@@ -8,6 +8,7 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Memory;
@@ -170,7 +171,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
     }
 
     /// <summary>Exact totals would tell when a key of somebody else is created, and how long its value is.</summary>
-    private static bool ShowsTotals(KvView view, Caller caller) => Permissions.Check(new ServiceCall(caller, Right.Metrics), view.Table<AuthView>()) is null;
+    private static bool ShowsTotals(KvView view, Caller caller) => Permissions.Check(new ServiceCall(caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
 
     private void WriteMemory(Utf8JsonWriter json, bool showsParts)
     {

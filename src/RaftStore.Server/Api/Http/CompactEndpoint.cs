@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftStore.Kv.Commands;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

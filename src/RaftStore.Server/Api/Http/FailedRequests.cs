@@ -1,6 +1,7 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 

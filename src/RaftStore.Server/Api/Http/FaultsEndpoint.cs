@@ -1,5 +1,6 @@
 using RaftStore.Cluster.Faults;
 using RaftStore.Raft.Membership;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 

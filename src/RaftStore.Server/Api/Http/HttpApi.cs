@@ -6,7 +6,6 @@ using RaftStore.Server.Api.Http.Locks;
 using RaftStore.Server.Api.Http.Transactions;
 using RaftStore.Server.Api.Http.Watches;
 using RaftStore.Server.Connections;
-using RaftStore.Server.Health;
 using RaftStore.Server.Metrics;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Accounts;
@@ -67,43 +66,43 @@ internal sealed class HttpApi
         FaultsEndpoint faults = new(host, bodies, _common);
         ApiRoute[] rows =
         [
-            new ApiRoute("key", "/v1/kv/{**key}", "GET, HEAD, PUT, DELETE", Needs.State, Right.Keys, keys.HandleAsync)
+            new ApiRoute("key", "/v1/kv/{**key}", "GET, HEAD, PUT, DELETE", Needs.State, RequiredPermission.Keys, keys.HandleAsync)
             {
                 IsShort = true,
                 BodyLimit = store.CheckValueAsync,
             },
-            new ApiRoute("range", "/v1/kv", "GET, HEAD, PUT, DELETE", Needs.State, Right.Keys, keys.HandleAsync) { BodyLimit = store.CheckValueAsync },
-            new ApiRoute("txn", "/v1/txn", "POST", Needs.State, Right.Keys, new TransactionEndpoint(store, bodies, _common).HandleAsync)
+            new ApiRoute("range", "/v1/kv", "GET, HEAD, PUT, DELETE", Needs.State, RequiredPermission.Keys, keys.HandleAsync) { BodyLimit = store.CheckValueAsync },
+            new ApiRoute("txn", "/v1/txn", "POST", Needs.State, RequiredPermission.Keys, new TransactionEndpoint(store, bodies, _common).HandleAsync)
             {
                 // In base64, a body is a third longer than what it holds.
                 BodyLimit = bytes => store.CheckTransactionAsync(bytes / 4 * 3),
             },
-            new ApiRoute("watch", "/v1/watch", "GET", Needs.State, Right.Keys, _watches.HandleAsync) { IsLongRunning = true },
-            new ApiRoute("leases", "/v1/leases", "GET, POST", Needs.State, Right.Known, leases.HandleAllAsync),
-            new ApiRoute("leases", "/v1/leases/{lease}", "GET, DELETE", Needs.State, Right.Known, leases.HandleOneAsync),
-            new ApiRoute("keepalive", "/v1/leases/{lease}/keepalive", "POST", Needs.State, Right.Known, leases.KeepAliveAsync),
-            new ApiRoute("sessions", "/v1/sessions", "POST", Needs.State, Right.Known, leases.OpenSessionAsync),
-            new ApiRoute("locks", "/v1/locks/{**name}", "GET, POST, DELETE", Needs.State, Right.Keys, locks.HandleAsync) { IsLongRunning = true },
-            new ApiRoute("compact", "/v1/compact", "POST", Needs.State, Right.Settings, new CompactEndpoint(store, bodies, _common).HandleAsync),
-            new ApiRoute("bump", "/v1/revision/bump", "POST", Needs.State, Right.Settings, new BumpEndpoint(store, bodies, _common).HandleAsync),
-            new ApiRoute("snapshot", "/v1/snapshot", Reading, Needs.State, Right.Snapshot, _snapshots.GetAsync),
-            new ApiRoute("settings", "/v1/cluster/settings", "GET, HEAD, PATCH", Needs.State, Right.Settings, changes.HandleAsync),
-            new ApiRoute("members", "/v1/cluster/members", "POST", Needs.Running, Right.Members, members.AddAsync),
-            new ApiRoute("members", "/v1/cluster/members/{member}", "PATCH, DELETE", Needs.Running, Right.Members, members.ChangeAsync),
-            new ApiRoute("members", "/v1/cluster/members/{member}/promote", "POST", Needs.Running, Right.Members, members.PromoteAsync),
-            new ApiRoute("members", "/v1/cluster/members/{member}/replace", "POST", Needs.Running, Right.Members, members.ReplaceAsync),
-            new ApiRoute("members", "/v1/cluster/members/{member}/repair", "POST", Needs.Running, Right.Members, members.RepairAsync),
-            new ApiRoute("transfer", "/v1/cluster/transfer", "POST", Needs.Running, Right.Members, members.TransferAsync),
-            new ApiRoute("cluster", "/v1/cluster", Reading, Needs.Cluster, Right.Known, cluster.ClusterAsync),
-            new ApiRoute("status", "/v1/status", Reading, Needs.Nothing, Right.Known, cluster.StatusAsync),
+            new ApiRoute("watch", "/v1/watch", "GET", Needs.State, RequiredPermission.Keys, _watches.HandleAsync) { IsLongRunning = true },
+            new ApiRoute("leases", "/v1/leases", "GET, POST", Needs.State, RequiredPermission.Authenticated, leases.HandleAllAsync),
+            new ApiRoute("leases", "/v1/leases/{lease}", "GET, DELETE", Needs.State, RequiredPermission.Authenticated, leases.HandleOneAsync),
+            new ApiRoute("keepalive", "/v1/leases/{lease}/keepalive", "POST", Needs.State, RequiredPermission.Authenticated, leases.KeepAliveAsync),
+            new ApiRoute("sessions", "/v1/sessions", "POST", Needs.State, RequiredPermission.Authenticated, leases.OpenSessionAsync),
+            new ApiRoute("locks", "/v1/locks/{**name}", "GET, POST, DELETE", Needs.State, RequiredPermission.Keys, locks.HandleAsync) { IsLongRunning = true },
+            new ApiRoute("compact", "/v1/compact", "POST", Needs.State, RequiredPermission.Settings, new CompactEndpoint(store, bodies, _common).HandleAsync),
+            new ApiRoute("bump", "/v1/revision/bump", "POST", Needs.State, RequiredPermission.Settings, new BumpEndpoint(store, bodies, _common).HandleAsync),
+            new ApiRoute("snapshot", "/v1/snapshot", Reading, Needs.State, RequiredPermission.Snapshot, _snapshots.GetAsync),
+            new ApiRoute("settings", "/v1/cluster/settings", "GET, HEAD, PATCH", Needs.State, RequiredPermission.Settings, changes.HandleAsync),
+            new ApiRoute("members", "/v1/cluster/members", "POST", Needs.Running, RequiredPermission.Members, members.AddAsync),
+            new ApiRoute("members", "/v1/cluster/members/{member}", "PATCH, DELETE", Needs.Running, RequiredPermission.Members, members.ChangeAsync),
+            new ApiRoute("members", "/v1/cluster/members/{member}/promote", "POST", Needs.Running, RequiredPermission.Members, members.PromoteAsync),
+            new ApiRoute("members", "/v1/cluster/members/{member}/replace", "POST", Needs.Running, RequiredPermission.Members, members.ReplaceAsync),
+            new ApiRoute("members", "/v1/cluster/members/{member}/repair", "POST", Needs.Running, RequiredPermission.Members, members.RepairAsync),
+            new ApiRoute("transfer", "/v1/cluster/transfer", "POST", Needs.Running, RequiredPermission.Members, members.TransferAsync),
+            new ApiRoute("cluster", "/v1/cluster", Reading, Needs.Cluster, RequiredPermission.Authenticated, cluster.ClusterAsync),
+            new ApiRoute("status", "/v1/status", Reading, Needs.Nothing, RequiredPermission.Authenticated, cluster.StatusAsync),
             .. new AuthEndpoints(auth, bodies, _common).Routes,
-            new ApiRoute("faults", "/v1/faults", "GET, HEAD, POST, DELETE", Needs.Nothing, Right.Faults, faults.HandleAsync),
-            new ApiRoute("welcome", "/", Reading, Needs.Nothing, Right.Known, new WelcomeEndpoint(_common, settings.Name).GetAsync) { IsUnlimited = true },
+            new ApiRoute("faults", "/v1/faults", "GET, HEAD, POST, DELETE", Needs.Nothing, RequiredPermission.Faults, faults.HandleAsync),
+            new ApiRoute("welcome", "/", Reading, Needs.Nothing, RequiredPermission.Authenticated, new WelcomeEndpoint(_common, settings.Name).GetAsync) { IsUnlimited = true },
             .. new HealthEndpoints(host, _gate, _common).Routes(settings.ServesEtcd),
-            new ApiRoute("metrics", "/metrics", Reading, Needs.Nothing, Right.Metrics, WriteMetrics) { IsProbe = true },
+            new ApiRoute("metrics", "/metrics", Reading, Needs.Nothing, RequiredPermission.Metrics, WriteMetrics) { IsProbe = true },
             .. etcd.Routes,
         ];
-        _routes = new RouteTable(rows, new ApiRoute("other", "", "", Needs.Nothing, Right.None, RefuseUnknown) { IsUnlimited = true });
+        _routes = new RouteTable(rows, new ApiRoute("other", "", "", Needs.Nothing, RequiredPermission.None, RefuseUnknown) { IsUnlimited = true });
         _metricsRoutes = settings.MetricsListen.IsEmpty ? null : _routes.ForMetrics();
         _metrics = new HttpMetrics([.. _routes.All]);
         _metricsEndpoint = new MetricsEndpoint(host, _metrics, access, connections.Limiter, _common, settings, memory);

@@ -6,6 +6,7 @@ using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

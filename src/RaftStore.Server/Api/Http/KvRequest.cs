@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Keys;
 

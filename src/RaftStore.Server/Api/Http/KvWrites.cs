@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 

@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Raft.Log;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;

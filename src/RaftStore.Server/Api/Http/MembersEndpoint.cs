@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Members;
 using RaftStore.Services.Status;

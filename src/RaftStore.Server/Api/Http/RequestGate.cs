@@ -2,6 +2,7 @@ using Microsoft.Extensions.Primitives;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 

@@ -130,7 +130,7 @@ internal sealed class RequestPipeline
         if (route.Handle is null)
         {
             CallerFeature.Set(context, visitor.Caller, visitor.Audit);
-            if (route.Right != Right.None)
+            if (route.Permission != RequiredPermission.None)
             {
                 context.Features.Get<FrameBudget>()?.NoteGrpcCall();
             }

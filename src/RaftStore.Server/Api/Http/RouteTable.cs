@@ -22,7 +22,7 @@ internal sealed class RouteTable(IReadOnlyList<ApiRoute> rows, ApiRoute elsewher
 
     /// <summary>Only health and metrics, for everybody.</summary>
     public RouteTable ForMetrics() => new(
-        [.. rows.Where(route => route is { IsProbe: true, Path: not "/version" }).Select(route => route with { Right = Right.None })],
+        [.. rows.Where(route => route is { IsProbe: true, Path: not "/version" }).Select(route => route with { Permission = RequiredPermission.None })],
         elsewhere with { Handle = (_, _) => new(new Problem(ProblemType.NotFound, "This address serves only /metrics, /livez, /readyz and /health.")) });
 
     /// <summary>The route for a path.</summary>

@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

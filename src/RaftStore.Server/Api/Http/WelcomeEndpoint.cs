@@ -1,4 +1,5 @@
 using System.Text;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 

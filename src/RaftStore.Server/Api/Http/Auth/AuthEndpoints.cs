@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -17,16 +18,16 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     /// <summary>Its routes.</summary>
     public IEnumerable<ApiRoute> Routes =>
     [
-        new ApiRoute("auth", "/v1/auth", Reading, Needs.State, Right.None, StatusAsync),
-        new ApiRoute("auth", "/v1/auth/enable", "POST", Needs.State, Right.Auth, (context, request) => SwitchAsync(context, request, isOn: true)),
-        new ApiRoute("auth", "/v1/auth/disable", "POST", Needs.State, Right.Auth, (context, request) => SwitchAsync(context, request, isOn: false)),
-        new ApiRoute("login", "/v1/auth/login", "POST", Needs.State, Right.None, LogInAsync),
-        new ApiRoute("auth", "/v1/auth/users", Reading, Needs.State, Right.Auth, ListUsersAsync),
-        new ApiRoute("auth", "/v1/auth/users/{name}", Whole, Needs.State, Right.Auth | Right.OrSelf, HandleUserAsync),
-        new ApiRoute("auth", "/v1/auth/roles", Reading, Needs.State, Right.Auth, ListRolesAsync),
-        new ApiRoute("auth", "/v1/auth/roles/{name}", Whole, Needs.State, Right.Auth, HandleRoleAsync),
-        new ApiRoute("auth", "/v1/auth/tokens", "GET, HEAD, POST", Needs.State, Right.Auth, HandleTokensAsync),
-        new ApiRoute("auth", "/v1/auth/tokens/{name}", "DELETE", Needs.State, Right.Auth, DeleteTokenAsync),
+        new ApiRoute("auth", "/v1/auth", Reading, Needs.State, RequiredPermission.None, StatusAsync),
+        new ApiRoute("auth", "/v1/auth/enable", "POST", Needs.State, RequiredPermission.Auth, (context, request) => SwitchAsync(context, request, isOn: true)),
+        new ApiRoute("auth", "/v1/auth/disable", "POST", Needs.State, RequiredPermission.Auth, (context, request) => SwitchAsync(context, request, isOn: false)),
+        new ApiRoute("login", "/v1/auth/login", "POST", Needs.State, RequiredPermission.None, LogInAsync),
+        new ApiRoute("auth", "/v1/auth/users", Reading, Needs.State, RequiredPermission.Auth, ListUsersAsync),
+        new ApiRoute("auth", "/v1/auth/users/{name}", Whole, Needs.State, RequiredPermission.Auth | RequiredPermission.OrSelf, HandleUserAsync),
+        new ApiRoute("auth", "/v1/auth/roles", Reading, Needs.State, RequiredPermission.Auth, ListRolesAsync),
+        new ApiRoute("auth", "/v1/auth/roles/{name}", Whole, Needs.State, RequiredPermission.Auth, HandleRoleAsync),
+        new ApiRoute("auth", "/v1/auth/tokens", "GET, HEAD, POST", Needs.State, RequiredPermission.Auth, HandleTokensAsync),
+        new ApiRoute("auth", "/v1/auth/tokens/{name}", "DELETE", Needs.State, RequiredPermission.Auth, DeleteTokenAsync),
     ];
 
     private static Problem NoUser(string name) => new(ProblemType.UserNotFound, $"There is no user '{name}'.");
@@ -82,7 +83,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
                 ?? Write(context, json => json.WriteString("name"u8, name));
         }
 
-        request = request with { Right = Right.Auth };
+        request = request with { Permission = RequiredPermission.Auth };
         if (HttpMethods.IsDelete(context.Request.Method))
         {
             return await RemoveAsync(context, request, rules => rules.FindUser(name), NoUser(name));

@@ -9,6 +9,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;

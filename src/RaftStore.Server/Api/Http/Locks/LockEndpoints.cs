@@ -5,6 +5,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Server.Api.Http.Leases;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;

@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

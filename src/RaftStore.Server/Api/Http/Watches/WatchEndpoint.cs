@@ -4,6 +4,7 @@ using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 using RaftStore.Services.Watches;

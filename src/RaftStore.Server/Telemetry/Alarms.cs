@@ -2,7 +2,7 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Services.Status;
 
-namespace RaftStore.Server.Health;
+namespace RaftStore.Server.Telemetry;
 
 /// <summary>etcd's alarms. Its tools take a member with any alarm for unhealthy, so a store that is only nearly full has none.</summary>
 internal static class Alarms

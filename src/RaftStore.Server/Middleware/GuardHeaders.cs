@@ -2,10 +2,11 @@ using System.Globalization;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
+using RaftStore.Server.Api.Http;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Reads the headers that make any write safe to repeat, or bind it to a lock: <c>Idempotency-Key</c>,
 /// <c>RaftStore-Session-Ack</c> and <c>RaftStore-Fence</c>.</summary>
@@ -30,7 +31,7 @@ internal static class GuardHeaders
             return null;
         }
 
-        if (!ProblemWriter.IsWrite(request.Method) || (route.Right & (Right.Keys | Right.Known | Right.Settings)) == Right.None)
+        if (!ProblemWriter.IsWrite(request.Method) || (route.Permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings)) == RequiredPermission.None)
         {
             string header = hasKey ? OnceHeader : hasFence ? FenceHeader : AckHeader;
             return new Problem(ProblemType.InvalidRequest, $"The header {header} only applies to writes of the store. Leave it out.");

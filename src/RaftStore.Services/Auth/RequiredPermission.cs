@@ -2,11 +2,11 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>What a caller must be allowed to do. Every route names it.</summary>
+/// <summary>What a caller must be allowed to do. Every endpoint names one.</summary>
 [Flags]
-internal enum Right
+internal enum RequiredPermission
 {
-    /// <summary>Nothing: everybody may.</summary>
+    /// <summary>Anybody may call.</summary>
     None = 0,
 
     /// <inheritdoc cref="AdminPermissions.Members"/>
@@ -27,10 +27,10 @@ internal enum Right
     /// <inheritdoc cref="AdminPermissions.Faults"/>
     Faults = AdminPermissions.Faults,
 
-    /// <summary>Show who they are.</summary>
-    Known = 1 << 6,
+    /// <summary>Any authenticated caller may call.</summary>
+    Authenticated = 1 << 6,
 
-    /// <summary>Read or write the requested keys. That is checked where they are read and written; before that, the caller must show who they are.</summary>
+    /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. The keys are checked where they are accessed.</summary>
     Keys = 1 << 7,
 
     /// <summary>Added to an admin permission: users may also make this call about their own account. The handler checks which case it is.</summary>

@@ -1,9 +1,10 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
+using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Writes error answers as <c>application/problem+json</c> (RFC 9457). For a write, <c>outcome</c> says whether it was applied.</summary>
 internal static class ProblemWriter

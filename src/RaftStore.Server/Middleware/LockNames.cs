@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Unicode;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Locks' names, percent-encoded in a path or a header.</summary>
 internal static class LockNames

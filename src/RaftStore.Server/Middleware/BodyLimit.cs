@@ -1,6 +1,6 @@
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>The longest body that a route takes.</summary>
 /// <param name="bytes">The length that a body has, or will have.</param>

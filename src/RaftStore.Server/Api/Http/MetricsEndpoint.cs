@@ -7,13 +7,13 @@ using RaftStore.Cluster.Transport;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Raft;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Metrics;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Memory;
 using RaftStore.Services.Status;
 
-namespace RaftStore.Server.Metrics;
+namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/metrics</c>. Names and labels are listed in <c>docs/http-api.md</c>.</summary>
 internal sealed class MetricsEndpoint(

@@ -3,9 +3,10 @@ using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Settings;
+using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Reads the bodies of all requests. Each route names the longest one that it takes (<see cref="ApiRoute.BodyLimit"/>); all of them share the memory
 /// for bodies that are still arriving.</summary>

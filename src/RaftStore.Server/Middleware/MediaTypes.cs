@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Primitives;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Media types that the API distinguishes.</summary>
 internal static class MediaTypes

@@ -3,7 +3,7 @@ using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>The leader's name and the term as text, cached until either changes. Immutable.</summary>
 /// <remarks>They also depend on the members: a node that has just joined still reads old entries, and its leader may not be a member yet in the configuration

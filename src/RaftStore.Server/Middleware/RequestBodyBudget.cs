@@ -1,7 +1,7 @@
 using System.Net;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Limits the memory of bodies that have arrived only in part. A body that stops arriving is aborted. If memory is short, the body that has stalled
 /// longest is aborted to make room for a new one, so that no client can hold memory by never finishing.</summary>

@@ -1,4 +1,4 @@
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>The raw request target, split at <c>?</c>. The framework's own path is not used: it removes dot segments, and decodes in a way that can
 /// turn two keys into one.</summary>

@@ -1,10 +1,11 @@
 using System.Text;
-using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
+using RaftStore.Server.Telemetry;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 
-namespace RaftStore.Server.Health;
+namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the paths, parameters and names of checks that etcd 3.5.30 has. They ignore unknown
 /// parameters: a probe that fails gets a node restarted.</summary>
@@ -37,12 +38,12 @@ internal sealed class HealthEndpoints(NodeService host, RequestGate gate, Common
             Route("livez", "/livez", live), Route("readyz", "/readyz", ready),
             .. live.Select(check => Route("livez", $"/livez/{check.Name}", [check])),
             .. ready.Append(voter).Select(check => Route("readyz", $"/readyz/{check.Name}", [check])),
-            .. servesEtcd ? [new ApiRoute("etcd", "/health", "GET, HEAD", Needs.Nothing, Right.None, HealthAsync) { IsProbe = true }] : Array.Empty<ApiRoute>(),
+            .. servesEtcd ? [new ApiRoute("etcd", "/health", "GET, HEAD", Needs.Nothing, RequiredPermission.None, HealthAsync) { IsProbe = true }] : Array.Empty<ApiRoute>(),
         ];
     }
 
     private ApiRoute Route(string name, string path, Check[] checks)
-        => new(name, path, "GET, HEAD", Needs.Nothing, Right.None, (context, _) => ProbeAsync(context, checks)) { IsProbe = true };
+        => new(name, path, "GET, HEAD", Needs.Nothing, RequiredPermission.None, (context, _) => ProbeAsync(context, checks)) { IsProbe = true };
 
     private async ValueTask<Problem?> ProbeAsync(HttpContext context, Check[] checks)
     {

@@ -2,7 +2,7 @@ using System.IO.Pipelines;
 using System.Net;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>The bookkeeping of <see cref="RequestBodyBudget"/> for one body. A <see cref="BodyBuffer"/> owns it and reuses it for its next body.
 /// Everything but <see cref="Reader"/> and <see cref="Client"/> changes under the lock of <see cref="RequestBodyBudget"/>.</summary>

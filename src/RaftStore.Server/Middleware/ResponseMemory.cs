@@ -3,7 +3,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Takes permits for responses of either API. Each lasts until its request ends, and belongs to the connection.</summary>
 internal static class ResponseMemory

@@ -3,7 +3,7 @@ using System.Net;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Connections;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Stops DNS rebinding: a web page that makes a browser reach this node under the page's own name. That needs a foreign name, and HTTP/1.1 without
 /// TLS: browsers speak HTTP/2 only with TLS, where the certificate stops it. Ports do not matter.</summary>

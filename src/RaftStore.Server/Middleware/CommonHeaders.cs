@@ -2,7 +2,7 @@ using System.Globalization;
 using RaftStore.Raft;
 using RaftStore.Services.Status;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Sets the headers that every answer has.</summary>
 internal sealed class CommonHeaders(NodeService host, string nodeName)

@@ -1,6 +1,7 @@
+using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Reads the parameters of a raw query in order, without copying: <c>name=value&amp;name&amp;name=</c>.</summary>
 internal ref struct QueryReader(ReadOnlySpan<char> query)

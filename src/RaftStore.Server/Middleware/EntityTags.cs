@@ -3,7 +3,7 @@ using Microsoft.Extensions.Primitives;
 using RaftStore.Kv.Commands;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>The value of <c>If-Match</c> or <c>If-None-Match</c>: a mod revision, or <c>*</c>.</summary>
 /// <param name="IsGiven">False if the request does not have the header.</param>

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>A request's body while it arrives. If it arrives at once, it is copied once. Otherwise its pieces are kept as they come, so that memory is
 /// used only for what has arrived, and joined at the end. The caller can ask for free space in front of it. One thread at a time; it can be reused.</summary>

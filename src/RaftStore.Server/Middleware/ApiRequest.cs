@@ -1,7 +1,8 @@
+using RaftStore.Server.Api.Http;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Auth;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>A request on its way to the handler of its route.</summary>
 /// <param name="target">Its raw target.</param>
@@ -21,8 +22,8 @@ internal readonly struct ApiRequest(RequestTarget target, ApiRoute route, Caller
     public Caller Caller => caller;
 
     /// <summary>The permission that it needs: that of its route, unless the handler asks for more.</summary>
-    public Right Right { get; init; } = route.Right;
+    public RequiredPermission Permission { get; init; } = route.Permission;
 
     /// <summary>The call to the service, with the sender and that permission.</summary>
-    public ServiceCall Call => new(caller, Right) { Guard = guard, Audit = audit };
+    public ServiceCall Call => new(caller, Permission) { Guard = guard, Audit = audit };
 }

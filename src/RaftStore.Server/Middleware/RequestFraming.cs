@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Middleware;
 
 /// <summary>Refuses requests whose end is ambiguous. If a proxy in front of this server read one differently, an attacker could smuggle in a second request
 /// in another client's name (RFC 9112 §11.2).</summary>
