@@ -156,7 +156,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         Operation[] piece = [.. kept.Where(entry => entry.IsCertain || entry.Source.Outcome == OperationOutcome.Unknown)
             .SelectMany(entry => entry.Floor.By is { } told ? [told, entry.Source] : new[] { entry.Source })
             .Distinct<Operation>(ReferenceEqualityComparer.Instance).OrderBy(operation => operation.InvokedAt)];
-        string title = $"No order explains {(piece.Length == 1 ? "this operation" : $"these {piece.Length} operations")} on '{Wording.Short(key)}'";
+        string title = $"No order explains {(piece.Length == 1 ? "this operation" : $"these {piece.Length} operations")} on '{OperationFormatter.Short(key)}'";
         List<string> sentences = [.. piece.Take(DeadEnd.MaxOrder).Select(operation => OperationFormatter.Describe(operation, options.UnitsPerSecond, key))];
         if (piece.Length > DeadEnd.MaxOrder)
         {

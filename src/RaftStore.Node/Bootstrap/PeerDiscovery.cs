@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftStore.Node.Messages;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Roles;
 

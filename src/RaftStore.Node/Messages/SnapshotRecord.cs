@@ -1,4 +1,5 @@
 using ProtoBuf;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Messages;
 

@@ -6,6 +6,7 @@ using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Raft;
 using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;

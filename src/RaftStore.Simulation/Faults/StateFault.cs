@@ -2,8 +2,10 @@ using System.Text;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
+using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 

@@ -169,7 +169,7 @@ internal sealed class HistoryDrawing
         OperationKind.Get => operation.Value is null ? "read: none" : $"read {OperationFormatter.Short(operation.Value)}",
         OperationKind.Put => $"write {OperationFormatter.Short(operation.Value!)}",
         OperationKind.Delete => "delete",
-        OperationKind.Range => $"list: {(Wording.Seen(operation, _key) is { } item ? Wording.Short(item.Value) : "none")}",
+        OperationKind.Range => $"list: {(OperationFormatter.Seen(operation, _key) is { } item ? OperationFormatter.Short(item.Value) : "none")}",
         OperationKind.DeleteRange => "delete range",
         _ => throw new ArgumentOutOfRangeException(nameof(operation), operation.Kind, null),
     };
