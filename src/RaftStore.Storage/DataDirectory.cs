@@ -45,12 +45,9 @@ public sealed class DataDirectory : IDisposable
     /// <summary>A freshly formatted ext4 volume contains this directory. Such a volume can be used as it is.</summary>
     private const string LostAndFound = "lost+found";
 
-    private const int AlreadyExists = 17;
-    private const int NotDirectory = 20;
-
-    /// <summary>EPERM, ENOENT (nothing can be created there), EACCES, EEXIST (a file has that name), ENOTDIR, EROFS: the setting is wrong, not the
-    /// disk.</summary>
-    private static readonly int[] MisplacedErrnos = [1, 2, 13, AlreadyExists, NotDirectory, 30];
+    /// <summary>Errors that mean a wrong path, not a broken disk.</summary>
+    private static readonly int[] BadPathErrnos =
+        [Errno.NotPermitted, Errno.NoEntry, Errno.AccessDenied, Errno.AlreadyExists, Errno.NotDirectory, Errno.ReadOnly];
 
     private readonly IFileSystem _files;
     private readonly IDisposable _lock;
@@ -72,9 +69,9 @@ public sealed class DataDirectory : IDisposable
         {
             return OpenOrMake(files, path);
         }
-        catch (StorageIoException failure) when (Array.IndexOf(MisplacedErrnos, failure.Errno) >= 0)
+        catch (StorageIoException failure) when (Array.IndexOf(BadPathErrnos, failure.Errno) >= 0)
         {
-            throw new DataDirectoryException(path, -1, failure.Errno is AlreadyExists or NotDirectory && FileInTheWay(files, path) is { } file
+            throw new DataDirectoryException(path, -1, failure.Errno is Errno.AlreadyExists or Errno.NotDirectory && FileInTheWay(files, path) is { } file
                 ? $"{(file == path ? "it" : file)} is a file, not a directory" : $"{failure.Message}. Choose a directory that this user can read and write");
         }
     }
@@ -162,7 +159,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The file that is in the way: the path itself or one of its parents, if that is a file and not a directory. Otherwise null.</summary>
     private static string? FileInTheWay(IFileSystem files, string path)
     {
-        for (string rest = path.TrimEnd('/'); rest.Length > 0; rest = rest[..Math.Max(0, rest.LastIndexOf('/'))])
+        for (string? rest = path.TrimEnd('/'); rest is { Length: > 0 }; rest = System.IO.Path.GetDirectoryName(rest))
         {
             if (files.FileExists(rest))
             {

@@ -120,7 +120,7 @@ public sealed class NodeRuntimeTests
     {
         using ThreadedCluster cluster = Started(1);
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
-        machine.Disk.FailsSyncs = true;
+        machine.Disk.BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, 5, "input/output error");
 
         Task<WriteOutcome> write = machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
 
@@ -209,14 +209,15 @@ public sealed class NodeRuntimeTests
     {
         using ThreadedCluster cluster = Started(1);
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
-        machine.Disk.LetsSyncsFinish.Reset();
+        TaskCompletionSource syncsMayFinish = new();
+        machine.Disk.BeforeSync = _ => syncsMayFinish.Task.Wait();
         Task<WriteOutcome> write = machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
         Assert.True(SpinWait.SpinUntil(() => machine.Replica.Counters.Proposals > 0, Limit));
 
         Assert.False(await Task.Run(() => machine.Runtime!.Stop(0)).WaitAsync(Limit));
 
         Assert.Equal(WriteCertainty.Unknown, (await write.WaitAsync(Limit)).Certainty);
-        machine.Disk.LetsSyncsFinish.Set();
+        syncsMayFinish.SetResult();
     }
 
     private static ThreadedCluster Started(int count)

@@ -43,7 +43,7 @@ public sealed class NodeHost : IAsyncDisposable
     private readonly ILogger _log;
     private readonly TlsFiles? _peerCertificates;
     private readonly PeerNetwork _network;
-    private readonly IFileSystem _files = new PosixFileSystem();
+    private readonly IFileSystem _files = FileSystems.Default;
     private readonly PeerIdentity _self;
     private readonly StartProgress _progress;
     private readonly TaskCompletionSource<Replica> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -17,14 +17,6 @@ internal static partial class Libc
     internal const int LockNonBlocking = 4;
     internal const int Exists = 0;
 
-    internal const int NoEntry = 2;
-    internal const int Interrupted = 4;
-    internal const int InputOutput = 5;
-    internal const int WouldBlock = 11;
-    internal const int AlreadyExists = 17;
-    internal const int NotDirectory = 20;
-    internal const int TooManyLinks = 40;
-
     /// <summary>AT_FDCWD: relative paths start at the current directory.</summary>
     internal const int CurrentDirectory = -100;
 
@@ -86,5 +78,5 @@ internal static partial class Libc
         => new(operation, path, offsetBytes, errno, Marshal.GetPInvokeErrorMessage(errno));
 
     /// <summary>True if the call that just failed on this thread was only interrupted by a signal and must be repeated.</summary>
-    internal static bool WasInterrupted() => Marshal.GetLastPInvokeError() == Interrupted;
+    internal static bool WasInterrupted() => Marshal.GetLastPInvokeError() == Errno.Interrupted;
 }

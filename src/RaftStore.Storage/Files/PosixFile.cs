@@ -70,7 +70,7 @@ internal sealed class PosixFile : IFile
                 else if (count == 0)
                 {
                     // POSIX gives no reason for this, and a retry could loop forever.
-                    throw Libc.Failure(Libc.InputOutput, "pwrite", _path, offsetBytes + done);
+                    throw Libc.Failure(Errno.InputOutput, "pwrite", _path, offsetBytes + done);
                 }
                 else if (!Libc.WasInterrupted())
                 {

@@ -18,8 +18,7 @@ public sealed class PosixFileSystem : IFileSystem
     {
         if (!OperatingSystem.IsLinux())
         {
-            throw new PlatformNotSupportedException(
-                "RaftStore stores data only on Linux: it needs Linux's fdatasync, rename and flock to make acknowledged writes durable.");
+            throw new PlatformNotSupportedException("PosixFileSystem needs Linux. On other systems, use PortableFileSystem.");
         }
     }
 
@@ -52,12 +51,12 @@ public sealed class PosixFileSystem : IFileSystem
 
         int errno = Marshal.GetLastPInvokeError();
         string? parent = System.IO.Path.GetDirectoryName(System.IO.Path.TrimEndingDirectorySeparator(path));
-        if (errno == Libc.NoEntry && !string.IsNullOrEmpty(parent) && !DirectoryExists(parent))
+        if (errno == Errno.NoEntry && !string.IsNullOrEmpty(parent) && !DirectoryExists(parent))
         {
             CreateDirectory(parent);
             CreateDirectory(path);
         }
-        else if (errno != Libc.AlreadyExists || !Directory.Exists(path))
+        else if (errno != Errno.AlreadyExists || !Directory.Exists(path))
         {
             throw Libc.Failure(errno, "mkdir", path, -1);
         }
@@ -140,18 +139,18 @@ public sealed class PosixFileSystem : IFileSystem
                 return file;
             }
 
-            if (errno == Libc.Interrupted)
+            if (errno == Errno.Interrupted)
             {
                 continue;
             }
 
             file.Dispose();
-            return errno == Libc.WouldBlock ? null : throw Libc.Failure(errno, "flock", path, -1);
+            return errno == Errno.WouldBlock ? null : throw Libc.Failure(errno, "flock", path, -1);
         }
     }
 
-    /// <summary>True if the name leads to a device, a pipe or a socket. Opens nothing.</summary>
-    public static unsafe bool IsSpecialFile(string path)
+    /// <inheritdoc cref="FileSystems.IsSpecialFile"/>
+    internal static unsafe bool IsSpecialFile(string path)
     {
         const int ResultBytes = 256;
         const int ModeOffset = 28;
@@ -163,9 +162,8 @@ public sealed class PosixFileSystem : IFileSystem
             && (*(ushort*)(result + ModeOffset) & TypeMask) is not (Regular or Directory);
     }
 
-    /// <summary>Follows symbolic links to the file that a name means. That file may not exist yet. A rename to the result keeps the links.</summary>
-    /// <exception cref="StorageIoException">Its directory does not exist, or the links lead in a circle.</exception>
-    public static string FollowLinks(string path)
+    /// <inheritdoc cref="FileSystems.FollowLinks"/>
+    internal static string FollowLinks(string path)
     {
         for (int links = 0; links <= MaxLinks; links++)
         {
@@ -180,7 +178,7 @@ public sealed class PosixFileSystem : IFileSystem
             path = System.IO.Path.Combine(directory, target);
         }
 
-        throw Libc.Failure(Libc.TooManyLinks, "open", path, -1);
+        throw Libc.Failure(Errno.TooManyLinks, "open", path, -1);
     }
 
     private static int OpenDescriptor(string path, int flags)
@@ -209,7 +207,7 @@ public sealed class PosixFileSystem : IFileSystem
             return true;
         }
 
-        return Marshal.GetLastPInvokeError() is Libc.NoEntry or Libc.NotDirectory ? false : throw Libc.Failure("access", path);
+        return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory ? false : throw Libc.Failure("access", path);
     }
 
     private static List<string> List(string directory, Func<string, string[]> entries)

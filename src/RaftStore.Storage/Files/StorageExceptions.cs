@@ -35,11 +35,11 @@ public sealed class StorageIoException : StorageException
     /// <summary>The name of the system call.</summary>
     public string Operation { get; }
 
-    /// <summary>The system's error number; 0 if unknown.</summary>
+    /// <summary>The error number as Linux defines it, also on other systems; 0 if unknown.</summary>
     public int Errno { get; }
 
     /// <summary>True if the disk is full (ENOSPC or EDQUOT).</summary>
-    public bool IsDiskFull => Errno is 28 or 122;
+    public bool IsDiskFull => Errno is Files.Errno.NoSpace or Files.Errno.QuotaExceeded;
 }
 
 /// <summary>The data directory cannot be used: it is damaged, belongs to another node or cluster, has a newer format, or is in use (exit code 3).
@@ -69,4 +69,22 @@ public sealed class DataDirectoryException : StorageException
 
     /// <summary>The file, the offset and the finding, without advice about starting. Use it for a running node.</summary>
     public string Diagnosis => OffsetBytes < 0 ? $"{Path}: {Finding}" : $"{Path}, offset {OffsetBytes}: {Finding}";
+}
+
+/// <summary>Error numbers, as Linux defines them. Every file system reports these.</summary>
+internal static class Errno
+{
+    internal const int NotPermitted = 1;
+    internal const int NoEntry = 2;
+    internal const int Interrupted = 4;
+    internal const int InputOutput = 5;
+    internal const int WouldBlock = 11;
+    internal const int AccessDenied = 13;
+    internal const int AlreadyExists = 17;
+    internal const int NotDirectory = 20;
+    internal const int NoSpace = 28;
+    internal const int ReadOnly = 30;
+    internal const int NotEmpty = 39;
+    internal const int TooManyLinks = 40;
+    internal const int QuotaExceeded = 122;
 }

@@ -7,8 +7,6 @@ namespace RaftStore.Storage.Wal;
 /// The next sync then succeeds without writing them, and a power cut loses them. Only pages that are written again reach the disk.</remarks>
 internal static class TailRewriter
 {
-    private const int InputOutputError = 5;
-
     /// <summary>How much is read and written at a time.</summary>
     private const int PieceBytes = 1 << 20;
 
@@ -64,7 +62,7 @@ internal static class TailRewriter
 
         if (!isWhole || place != end || chain != endChain)
         {
-            throw new StorageIoException("pread", reader.Path, place.OffsetBytes, InputOutputError,
+            throw new StorageIoException("pread", reader.Path, place.OffsetBytes, Errno.InputOutput,
                 "part of the log had never reached the disk and has just disappeared. Start this node again: it recovers from what is left");
         }
     }

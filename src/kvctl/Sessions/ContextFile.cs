@@ -47,7 +47,8 @@ internal sealed class ContextFile
     public static ContextFile Read(CommandIo io)
     {
         string? path = io.Environment("XDG_CONFIG_HOME") is { } given && Path.IsPathFullyQualified(given) ? Path.Combine(given, "kvctl", "contexts.json")
-            : io.Environment("HOME") is { } home && Path.IsPathFullyQualified(home) ? Path.Combine(home, ".config", "kvctl", "contexts.json") : null;
+            : (io.Environment("HOME") ?? io.Environment("USERPROFILE")) is { } home && Path.IsPathFullyQualified(home)
+            ? Path.Combine(home, ".config", "kvctl", "contexts.json") : null;
         if (path is null)
         {
             return new ContextFile(path, []);
@@ -142,7 +143,7 @@ internal sealed class ContextFile
             }
 
             // The file may be a link, into a directory of dotfiles for example.
-            path = PosixFileSystem.FollowLinks(path);
+            path = FileSystems.FollowLinks(path);
             string temporary = $"{path}.{Environment.ProcessId}.tmp";
             var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
             if (!OperatingSystem.IsWindows())
@@ -156,7 +157,7 @@ internal sealed class ContextFile
                 _root.WriteTo(json);
             }
 
-            PosixFileSystem files = new();
+            IFileSystem files = FileSystems.Default;
             using (IFile written = files.Open(temporary, FileOpenMode.ReadWrite))
             {
                 written.DataSync();

@@ -23,7 +23,7 @@ internal static class SnapshotFiles
 {
     public static int Inspect(Session session, string file) => WithFile(session, file, kept =>
     {
-        if (EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file))
+        if (EmbeddedSnapshot.IsWrapperDamaged(FileSystems.Default, file))
         {
             session.Note($"{file}: the part for etcd is damaged, so etcdctl cannot restore this file. kvctl snapshot restore still can");
             return ExitCode.CheckFailed;
@@ -41,7 +41,7 @@ internal static class SnapshotFiles
             long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
             NewCluster plan = NewCluster.Create(target.Name, target.Peer, (kept.Metadata.LastIncluded.Index, kept.Facts.Revision), nowMs, target.Bump)
                 ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
-            PosixFileSystem files = new();
+            IFileSystem files = FileSystems.Default;
             try
             {
                 plan.Write(files, target.Data, BackupFile.Load(files, file), kept.Metadata.LastIncluded.Term);
@@ -87,14 +87,14 @@ internal static class SnapshotFiles
     private static int WithFile(Session session, string file, Func<BackupFile, int> run)
     {
         // Reading a pipe would wait for a writer.
-        if (PosixFileSystem.IsSpecialFile(file))
+        if (FileSystems.IsSpecialFile(file))
         {
             throw new UsageException($"'{file}' is a device or a pipe; name a file");
         }
 
         try
         {
-            return run(BackupFile.Check(new PosixFileSystem(), file));
+            return run(BackupFile.Check(FileSystems.Default, file));
         }
         catch (DataDirectoryException damaged)
         {

@@ -16,11 +16,11 @@ internal static class SnapshotSave
 
         // The temporary file needs a unique name, because another backup to the same file may be running.
         string temporary = $"{path}.{Path.GetRandomFileName()}.tmp";
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         using IFile written = Create(files, file, temporary);
         try
         {
-            await using FileStream target = new(temporary, FileMode.Open, FileAccess.Write);
+            await using FileStream target = new(temporary, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
             SnapshotResult received = await session.Client.SnapshotAsync(target, session.Consistency, new Progress(session, written), cancellationToken);
             await target.FlushAsync(cancellationToken);
             BackupFile kept = Publish(files, written, temporary, path, received);
@@ -57,14 +57,14 @@ internal static class SnapshotSave
             throw new UsageException($"'{file}' is a directory; name the file to write");
         }
 
-        if (PosixFileSystem.IsSpecialFile(file))
+        if (FileSystems.IsSpecialFile(file))
         {
             throw new UsageException($"'{file}' is a device or a pipe; name the file to write");
         }
 
         try
         {
-            return PosixFileSystem.FollowLinks(file);
+            return FileSystems.FollowLinks(file);
         }
         catch (StorageIoException failure)
         {
@@ -73,7 +73,7 @@ internal static class SnapshotSave
     }
 
     /// <summary>Only its owner may read the file, because it holds the whole store.</summary>
-    private static IFile Create(PosixFileSystem files, string file, string temporary)
+    private static IFile Create(IFileSystem files, string file, string temporary)
     {
         try
         {
@@ -85,7 +85,7 @@ internal static class SnapshotSave
         }
     }
 
-    private static BackupFile Publish(PosixFileSystem files, IFile written, string temporary, string path, SnapshotResult received)
+    private static BackupFile Publish(IFileSystem files, IFile written, string temporary, string path, SnapshotResult received)
     {
         BackupFile kept = BackupFile.Check(files, temporary);
         if (kept.Facts.Revision != received.Revision)

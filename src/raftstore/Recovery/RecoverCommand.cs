@@ -76,7 +76,7 @@ internal static class RecoverCommand
 
     private static void Recover(string path, long? bump, long? beforeIndex, bool isDryRun, TextWriter output)
     {
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         if (!files.DirectoryExists(path))
         {
             // Opening it would create it.

@@ -4,6 +4,7 @@ using RaftStore.Node.Tests.Codec;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;

@@ -3,6 +3,7 @@ using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;

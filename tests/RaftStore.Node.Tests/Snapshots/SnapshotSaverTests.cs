@@ -3,6 +3,7 @@ using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
+using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;

@@ -1,0 +1,195 @@
+namespace RaftStore.Storage.Files;
+
+/// <summary>A file system in memory, for tests. <b>Not for production:</b> its files last only as long as this object. It keeps every write, synced or not.
+/// A file holds less than 2 GiB. Thread-safe.</summary>
+public sealed class MemoryFileSystem : IFileSystem
+{
+    private readonly Lock _gate = new();
+
+    /// <summary>Files and directories by path. A directory has no content.</summary>
+    private readonly SortedDictionary<string, MemoryStream?> _entries = new(StringComparer.Ordinal) { [""] = null, ["."] = null };
+    private readonly HashSet<MemoryStream> _locked = [];
+
+    /// <summary>Maximum bytes of all files together. A write beyond it fails as on a full disk. Unlimited by default.</summary>
+    public long CapacityBytes { get; set; } = long.MaxValue;
+
+    /// <summary>Called with the path before each sync of a file. It may block to simulate a slow disk, or throw a <see cref="StorageIoException"/> to simulate
+    /// a broken one.</summary>
+    public Action<string>? BeforeSync { get; set; }
+
+    /// <summary>Bytes of all files together.</summary>
+    public long UsedBytes => Locked(() => _entries.Values.Sum(content => content?.Length ?? 0));
+
+    /// <summary>The paths of all files, in ordinal order.</summary>
+    public IReadOnlyList<string> Paths => Locked(() => _entries.Where(entry => entry.Value is not null).Select(entry => entry.Key).ToArray());
+
+    /// <inheritdoc/>
+    public IFile Open(string path, FileOpenMode mode) =>
+        Locked(() => new MemoryFile(this, path, mode == FileOpenMode.CreateNew ? Create(path) : ContentOf("open", path), mode != FileOpenMode.Read));
+
+    /// <inheritdoc/>
+    public bool FileExists(string path) => Locked(() => _entries.GetValueOrDefault(KeyOf(path)) is not null);
+
+    /// <inheritdoc/>
+    public bool DirectoryExists(string path) => Locked(() => _entries.TryGetValue(KeyOf(path), out MemoryStream? content) && content is null);
+
+    /// <inheritdoc/>
+    public void CreateDirectory(string path)
+    {
+        lock (_gate)
+        {
+            Require(!FileExists(path), "mkdir", path, Errno.AlreadyExists);
+            if (!DirectoryExists(path))
+            {
+                CreateDirectory(ParentOf(KeyOf(path)));
+                _entries.Add(KeyOf(path), null);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public IReadOnlyList<string> ListFiles(string directory) => List(directory, FileExists);
+
+    /// <inheritdoc/>
+    public IReadOnlyList<string> ListDirectories(string directory) => List(directory, DirectoryExists);
+
+    /// <inheritdoc/>
+    public void Rename(string from, string to)
+    {
+        (string source, string target) = (KeyOf(from), KeyOf(to));
+        lock (_gate)
+        {
+            Require(_entries.ContainsKey(source) && DirectoryExists(ParentOf(target)), "rename", from, Errno.NoEntry);
+            Require(Below(target).Length == 0, "rename", from, Errno.NotEmpty);
+            foreach (string key in Below(source).Append(source))
+            {
+                _entries.Remove(key, out MemoryStream? content);
+                _entries[target + key[source.Length..]] = content;
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Delete(string path) => Require(Locked(() => FileExists(path) && _entries.Remove(KeyOf(path))), "unlink", path, Errno.NoEntry);
+
+    /// <inheritdoc/>
+    public void DeleteDirectory(string path)
+    {
+        lock (_gate)
+        {
+            Require(Below(KeyOf(path)).Length == 0, "rmdir", path, Errno.NotEmpty);
+            Require(DirectoryExists(path) && _entries.Remove(KeyOf(path)), "rmdir", path, Errno.NoEntry);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void SyncDirectory(string directory) => Require(DirectoryExists(directory), "open", directory, Errno.NoEntry);
+
+    /// <inheritdoc/>
+    public long FreeBytes(string directory) => CapacityBytes == long.MaxValue ? long.MaxValue / 2 : Math.Max(0, CapacityBytes - UsedBytes);
+
+    /// <inheritdoc/>
+    public IDisposable? TryLock(string path) => Locked(() =>
+    {
+        MemoryStream content = FileExists(path) ? ContentOf("open", path) : Create(path);
+        return _locked.Add(content) ? new MemoryFile(this, path, content, isWritable: false, holdsLock: true) : null;
+    });
+
+    private static string KeyOf(string path) => path.Replace(Path.DirectorySeparatorChar, '/').TrimEnd('/');
+
+    private static string ParentOf(string key) => key[..Math.Max(0, key.LastIndexOf('/'))];
+
+    private static void Require(bool condition, string operation, string path, int errno, long offsetBytes = -1)
+    {
+        if (!condition)
+        {
+            throw new StorageIoException(operation, path, offsetBytes, errno, errno switch
+            {
+                Errno.NoEntry => "No such file or directory",
+                Errno.AlreadyExists => "File exists",
+                Errno.NotEmpty => "Directory not empty",
+                Errno.NoSpace => "No space left on device",
+                _ => "Permission denied",
+            });
+        }
+    }
+
+    private T Locked<T>(Func<T> function)
+    {
+        lock (_gate)
+        {
+            return function();
+        }
+    }
+
+    private MemoryStream Create(string path)
+    {
+        Require(DirectoryExists(ParentOf(KeyOf(path))), "open", path, Errno.NoEntry);
+        Require(!_entries.ContainsKey(KeyOf(path)), "open", path, Errno.AlreadyExists);
+        return _entries[KeyOf(path)] = new MemoryStream();
+    }
+
+    private MemoryStream ContentOf(string operation, string path)
+    {
+        Require(FileExists(path), operation, path, Errno.NoEntry);
+        return _entries[KeyOf(path)]!;
+    }
+
+    private string[] Below(string directory) => [.. _entries.Keys.Where(key => key.StartsWith(directory + "/", StringComparison.Ordinal))];
+
+    private string[] List(string directory, Func<string, bool> isWanted) => Locked(() =>
+    {
+        Require(DirectoryExists(directory), "readdir", directory, Errno.NoEntry);
+        string parent = KeyOf(directory);
+        return Below(parent).Where(key => ParentOf(key) == parent && isWanted(key)).Select(key => key[(parent.Length + 1)..]).ToArray();
+    });
+
+    private sealed class MemoryFile(MemoryFileSystem files, string path, MemoryStream content, bool isWritable, bool holdsLock = false) : IFile
+    {
+        private bool _isDisposed;
+
+        public long LengthBytes => files.Locked(() => Content.Length);
+
+        private MemoryStream Content => _isDisposed ? throw new ObjectDisposedException(path) : content;
+
+        public int Read(long offsetBytes, Span<byte> target)
+        {
+            lock (files._gate)
+            {
+                Content.Position = Math.Min(offsetBytes, Content.Length);
+                return Content.Read(target);
+            }
+        }
+
+        public void Write(long offsetBytes, ReadOnlySpan<byte> source)
+        {
+            lock (files._gate)
+            {
+                long growthBytes = offsetBytes + source.Length - Content.Length;
+                Require(isWritable, "pwrite", path, Errno.AccessDenied, offsetBytes);
+                Require(growthBytes <= 0 || growthBytes <= files.FreeBytes(path), "pwrite", path, Errno.NoSpace, offsetBytes);
+                Content.Position = offsetBytes;
+                Content.Write(source);
+            }
+        }
+
+        public void DataSync()
+        {
+            _ = Content;
+            files.BeforeSync?.Invoke(path);
+        }
+
+        public void Dispose()
+        {
+            lock (files._gate)
+            {
+                if (holdsLock && !_isDisposed)
+                {
+                    files._locked.Remove(content);
+                }
+
+                _isDisposed = true;
+            }
+        }
+    }
+}
