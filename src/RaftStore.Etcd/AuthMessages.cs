@@ -33,7 +33,7 @@ public sealed record UserAddOptions
     [ProtoMember(1)] public bool NoPassword { get; init; }
 }
 
-/// <summary>Several of etcd's messages: each of them names a user or a role, and some have more.</summary>
+/// <summary>Stands for several of etcd's requests with compatible fields. Each names a user or a role.</summary>
 [ProtoContract]
 public sealed record AuthNameRequest
 {
@@ -67,7 +67,7 @@ public sealed record UserRevokeRoleRequest
     [ProtoMember(2)] public string? Role { get; init; }
 }
 
-/// <summary>Three of etcd's messages: one to read a role, one to delete it, and one to take a permission from it.</summary>
+/// <summary>Stands for three of etcd's requests: RoleGet, RoleDelete and RoleRevokePermission.</summary>
 [ProtoContract]
 public sealed record AuthRoleRequest
 {

@@ -50,7 +50,7 @@ public sealed record MemberListRequest
     [ProtoMember(1)] public bool Linearizable { get; init; }
 }
 
-/// <summary>The members, after any request but an addition.</summary>
+/// <summary>The response to MemberList, MemberRemove, MemberUpdate and MemberPromote.</summary>
 [ProtoContract]
 public sealed record MembersResponse
 {

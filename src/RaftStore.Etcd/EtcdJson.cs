@@ -13,7 +13,7 @@ namespace RaftStore.Etcd;
 /// in base64 and 64-bit numbers as strings, and leaves out default values.</summary>
 internal static class EtcdJson
 {
-    /// <summary>Room for 128 nested transactions.</summary>
+    /// <summary>Enough for 128 nested transactions.</summary>
     private const int MaxDepth = 512;
 
     private static readonly JsonSerializerOptions Options = new()
@@ -27,7 +27,7 @@ internal static class EtcdJson
     /// <summary>Reads one message after another. Names may be like <c>range_end</c> or <c>rangeEnd</c>. Unknown fields and null are ignored.</summary>
     /// <param name="json">UTF-8.</param>
     /// <param name="maxCount">What follows this many messages is ignored.</param>
-    /// <exception cref="JsonException">They are malformed.</exception>
+    /// <exception cref="JsonException">A message is malformed.</exception>
     public static List<T> Read<T>(ReadOnlySpan<byte> json, int maxCount = 1)
     {
         List<T> messages = [];

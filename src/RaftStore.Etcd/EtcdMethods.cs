@@ -80,7 +80,7 @@ internal static class EtcdMethods
         where TResponse : class, new()
         => Of<TRequest, TResponse>(MethodType.Unary, service, name);
 
-    /// <summary>Makes a method.</summary>
+    /// <summary>Describes a gRPC method.</summary>
     /// <param name="service">With its package, unless that is <c>etcdserverpb</c>.</param>
     private static Method<TRequest, TResponse> Of<TRequest, TResponse>(MethodType type, string service, string name)
         where TRequest : class, new()

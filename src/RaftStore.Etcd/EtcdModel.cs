@@ -4,7 +4,7 @@ using Grpc.Core;
 using ProtoBuf;
 using ProtoBuf.Meta;
 
-#pragma warning disable PBN9001 // These attributes may still change in a later protobuf-net. The bytes cannot: etcd's clients hold them.
+#pragma warning disable PBN9001 // These attributes may still change in a later protobuf-net. The bytes cannot: etcd's clients depend on them.
 
 namespace RaftStore.Etcd;
 
@@ -81,7 +81,7 @@ internal sealed partial class EtcdModel : TypeModel;
 internal static class EtcdMarshaller<T>
     where T : class, new()
 {
-    /// <summary>Reads and writes such messages.</summary>
+    /// <summary>The gRPC marshaller for this message type.</summary>
     public static readonly Marshaller<T> Instance = new(Write, Read);
 
     /// <summary>The bytes of a message.</summary>

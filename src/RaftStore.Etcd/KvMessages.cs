@@ -5,7 +5,7 @@ namespace RaftStore.Etcd;
 
 // From etcd's rpc.proto: its clients fix every field number and every name.
 
-/// <summary>What every answer says about the cluster.</summary>
+/// <summary>The header of every response.</summary>
 [ProtoContract]
 public sealed record ResponseHeader
 {

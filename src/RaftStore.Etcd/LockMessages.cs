@@ -24,7 +24,7 @@ public sealed record UnlockRequest
     [ProtoMember(1)] public ReadOnlyMemory<byte> Key { get; init; }
 }
 
-/// <summary>The key that its owner holds for as long as it leads.</summary>
+/// <summary>The key that the winner of an election holds while it leads.</summary>
 [ProtoContract]
 public sealed record LeaderKey
 {

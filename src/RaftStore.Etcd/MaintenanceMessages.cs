@@ -5,11 +5,11 @@ namespace RaftStore.Etcd;
 
 // From etcd's rpc.proto: its clients fix every field number and every name.
 
-/// <summary>A request without fields that matter here.</summary>
+/// <summary>Stands for every request whose fields are all ignored.</summary>
 [ProtoContract]
 public sealed record EmptyRequest;
 
-/// <summary>An answer that says no more than that the request is done.</summary>
+/// <summary>Stands for every response that has only a header.</summary>
 [ProtoContract]
 public sealed record HeaderResponse
 {

@@ -45,7 +45,7 @@ public sealed record Compare
     public bool ShouldSerializeValue() => !Value.IsEmpty;
 }
 
-/// <summary>One operation of a transaction: the member that is set.</summary>
+/// <summary>One operation of a transaction. Exactly one property is set.</summary>
 [ProtoContract]
 public sealed record RequestOp
 {
@@ -55,7 +55,7 @@ public sealed record RequestOp
     [ProtoMember(4)] public TxnRequest? RequestTxn { get; init; }
 }
 
-/// <summary>The answer to a <see cref="RequestOp"/>.</summary>
+/// <summary>The response to a <see cref="RequestOp"/>.</summary>
 [ProtoContract]
 public sealed record ResponseOp
 {

@@ -21,7 +21,7 @@ public sealed record Event
     [ProtoMember(3)] public KeyValue? PrevKv { get; init; }
 }
 
-/// <summary>What a client sends on a watch stream: the member that is set.</summary>
+/// <summary>A client's message on a watch stream. Exactly one property is set.</summary>
 [ProtoContract]
 public sealed record WatchRequest
 {

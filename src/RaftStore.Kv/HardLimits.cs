@@ -15,8 +15,8 @@ public static class HardLimits
     /// <summary>The most keys of one range delete, transaction or lease before rules version 3.</summary>
     public const int MaxRangeKeys = 10_000;
 
-    /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that
-    /// another node waits for must fit into one frame, with room for the results of <see cref="MaxPlainOperations"/> operations.</summary>
+    /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that another node waits for must fit into one
+    /// frame, together with the results of <see cref="MaxPlainOperations"/> operations.</summary>
     public const int MaxResultBytes = MaxValueBytes + (16 << 10);
 
     /// <summary>Maximum number of comparisons and operations in a plain transaction, over all branches.</summary>

@@ -1,12 +1,12 @@
 namespace RaftStore.Kv;
 
-/// <summary>The cluster's settings: everything that affects how an entry is applied but is not in the entry. They are part of the replicated state: every
-/// node has the same ones, snapshots include them, and only an entry (<see cref="Commands.SettingsCommand"/>) may change them. <see cref="KvSetting"/> gives their
+/// <summary>The cluster's settings: everything that affects how an entry is applied but is not in the entry. They are part of the replicated state: every node
+/// has the same ones, snapshots include them, and only an entry (<see cref="Commands.SettingsCommand"/>) may change them. <see cref="KvSetting"/> gives their
 /// names and ranges.</summary>
 public sealed record KvLimits
 {
-    /// <summary>What a version counts towards the quota besides its key and value, in bytes. Its stamp and its places in index and history take about half.
-    /// The rest pays for its tombstone in advance, so that a full store has the memory to delete everything.</summary>
+    /// <summary>What a version counts towards the quota besides its key and value, in bytes. Its stamp and its slots in the index and the history take about
+    /// half. The rest pays for its tombstone in advance, so that a full store has the memory to delete everything.</summary>
     public const int VersionOverheadBytes = 80;
 
     /// <summary>What a tombstone counts towards the quota, in bytes.</summary>
@@ -27,7 +27,7 @@ public sealed record KvLimits
     /// <summary>The quota that the voter with the least memory can hold, in bytes; <see cref="None"/> until a leader has set it.</summary>
     public long MemoryQuotaBytes { get; init; } = None;
 
-    /// <summary>The quota in force: the lower of the two, or 8 GiB while neither is set.</summary>
+    /// <summary>The active quota: the lower of the two, or 8 GiB while neither is set.</summary>
     public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : Default.QuotaBytes;
 
     /// <summary>The longest key that a put may have, in bytes.</summary>
@@ -55,11 +55,11 @@ public sealed record KvLimits
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>
     public bool IsReadOnly { get; init; }
 
-    /// <summary>How many leases one user or token may have, and all clients without a name together; 0 for any number.</summary>
+    /// <summary>How many leases one user or token may have, and all anonymous clients together; 0 for any number.</summary>
     public int MaxClientLeases { get; init; }
 
     /// <summary>True if these are valid limits for a store.</summary>
-    internal bool AreSane =>
+    internal bool AreValid =>
         QuotaBytes >= 0
         && MaxKeyBytes is > 0 and <= HardLimits.MaxKeyBytes
         && MaxValueBytes is >= 0 and <= HardLimits.MaxValueBytes

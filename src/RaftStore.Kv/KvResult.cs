@@ -3,16 +3,16 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Kv;
 
-/// <summary>How a command ended.</summary>
+/// <summary>The outcome of a command.</summary>
 public enum KvStatus : byte
 {
-    /// <summary>It was carried out.</summary>
+    /// <summary>The command was executed.</summary>
     Done = 0,
 
-    /// <summary>Its condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is what the key holds.</summary>
+    /// <summary>The condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is what the key holds.</summary>
     ConditionFailed = 1,
 
-    /// <summary>It touches more than <see cref="KvLimits.MaxRangeKeys"/> keys, or needs too much memory at once; nothing changed.</summary>
+    /// <summary>The command touches more than <see cref="KvLimits.MaxRangeKeys"/> keys, or needs too much memory at once; nothing changed.</summary>
     RangeTooLarge = 2,
 
     /// <summary>The store's quota is reached; nothing changed.</summary>
@@ -21,14 +21,14 @@ public enum KvStatus : byte
     /// <summary>The key or the value is longer than the cluster settings allow; nothing changed.</summary>
     TooLarge = 4,
 
-    /// <summary>The revision to read is compacted; or the one to compact already is, or is the oldest readable one. Nothing changed.</summary>
+    /// <summary>The revision to read or to compact is already compacted; nothing changed.</summary>
     AlreadyCompacted = 5,
 
     /// <summary>The store has not reached the revision to read or to compact yet; nothing changed.</summary>
     FutureRevision = 6,
 
-    /// <summary>For a transaction: a comparison did not hold, so its other branch was carried out. <see cref="KvResult.Deleted"/> is the comparison's
-    /// number, counted from 0, and <see cref="KvResult.Previous"/> the item that it saw.</summary>
+    /// <summary>For a transaction: a comparison did not hold, so its other branch was executed. <see cref="KvResult.Deleted"/> is the comparison's number,
+    /// counted from 0, and <see cref="KvResult.Previous"/> the item that it saw.</summary>
     ComparisonFailed = 7,
 
     /// <summary>There is no such lease, or it was made for a different key; nothing changed.</summary>
@@ -40,7 +40,7 @@ public enum KvStatus : byte
     /// <summary>The lease already has <see cref="Tables.KvLease.MaxKeys"/> keys; nothing changed.</summary>
     LeaseFull = 10,
 
-    /// <summary>Somebody else holds the lock; nothing changed. <see cref="KvResult.Previous"/> describes the holder: its value is the owner.</summary>
+    /// <summary>Another owner holds the lock; nothing changed. <see cref="KvResult.Previous"/> describes the holder: its value is the owner.</summary>
     LockHeld = 11,
 
     /// <summary>The token is not that of the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if there is one.</summary>
@@ -52,34 +52,33 @@ public enum KvStatus : byte
     /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
     TooManyKeys = 14,
 
-    /// <summary>The idempotency key's session has ended, or the key is settled, so nobody knows any more whether the command was carried out before; nothing
-    /// changed.</summary>
+    /// <summary>The idempotency key's session has ended, or the key is settled, so the store cannot tell whether this is a retry; nothing changed.</summary>
     SessionExpired = 15,
 
     /// <summary>The put was to keep the value or the lease of a key that does not exist; nothing changed.</summary>
     KeyNotFound = 16,
 
-    /// <summary>The command was carried out, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if it was a
-    /// transaction whose comparison failed.</summary>
+    /// <summary>The command was executed, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if it was a transaction
+    /// whose comparison failed.</summary>
     ResultForgotten = 17,
 
-    /// <summary>Whoever asked for it may not do that; nothing changed, and nothing was looked up.</summary>
+    /// <summary>The caller lacks a permission; nothing changed, and nothing was looked up.</summary>
     Forbidden = 18,
 
-    /// <summary>Nobody with a name asked for it, but the cluster checks who may do what; nothing changed.</summary>
+    /// <summary>Authentication is on, and the caller is anonymous; nothing changed.</summary>
     Unauthenticated = 19,
 
-    /// <summary>Whoever asked for it has as many leases as a client may have; nothing changed.</summary>
+    /// <summary>The caller already has <see cref="KvLimits.MaxClientLeases"/> leases; nothing changed.</summary>
     TooManyLeases = 20,
 }
 
-/// <summary>What the holder of a lease must know.</summary>
+/// <summary>A lease that was granted or renewed.</summary>
 /// <param name="Id">The lease's id.</param>
 /// <param name="TtlMs">Its time to live in milliseconds.</param>
 public readonly record struct LeaseGrant(long Id, long TtlMs);
 
 /// <summary>The result of a command, for its proposer.</summary>
-/// <param name="Status">How it ended.</param>
+/// <param name="Status">The outcome.</param>
 /// <param name="Revision">The store's revision after it.</param>
 /// <param name="Version">For a put: the key's new version.</param>
 /// <param name="Deleted">For a delete: how many keys it removed.</param>

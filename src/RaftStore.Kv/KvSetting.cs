@@ -3,20 +3,20 @@ namespace RaftStore.Kv;
 /// <summary>The unit of a setting.</summary>
 public enum KvSettingUnit
 {
-    /// <summary>Bytes.</summary>
+    /// <summary>A size in bytes.</summary>
     Bytes,
 
     /// <summary>Milliseconds of cluster time.</summary>
     Milliseconds,
 
-    /// <summary>Percent.</summary>
+    /// <summary>A percentage.</summary>
     Percent,
 
     /// <summary>A number of things, such as keys or revisions.</summary>
     Count,
 }
 
-/// <summary>One of the cluster's settings: its name, its range, and its place in <see cref="KvLimits"/>.</summary>
+/// <summary>One of the cluster's settings: its name, its range, and its field in <see cref="KvLimits"/>.</summary>
 /// <remarks>Ids and ranges are part of format 1 of the settings command: a node with other ranges would apply the same entry differently. A wider range
 /// needs new rules; see <see cref="RulesFor"/>.</remarks>
 public sealed class KvSetting
@@ -64,7 +64,7 @@ public sealed class KvSetting
     /// <summary>The name that users see.</summary>
     public string Name { get; }
 
-    /// <summary>The unit of its value.</summary>
+    /// <summary>The unit of the setting's value.</summary>
     public KvSettingUnit Unit { get; }
 
     /// <summary>The smallest allowed value.</summary>

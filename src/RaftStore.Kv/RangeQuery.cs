@@ -1,34 +1,34 @@
 namespace RaftStore.Kv;
 
-/// <summary>By what the items of a range are ordered. Equal ones are in the order of their keys.</summary>
+/// <summary>The sort order of a range. Ties are ordered by key.</summary>
 public enum ItemOrder : byte
 {
-    /// <summary>Their keys, in byte order.</summary>
+    /// <summary>By key, in byte order.</summary>
     Key = 0,
 
-    /// <summary>How often they were written.</summary>
+    /// <summary>By version: how often the key was written.</summary>
     Version = 1,
 
-    /// <summary>The revision that created them.</summary>
+    /// <summary>By the revision that created the key.</summary>
     CreateRevision = 2,
 
-    /// <summary>The revision of their last change.</summary>
+    /// <summary>By the revision of the key's last change.</summary>
     ModRevision = 3,
 
-    /// <summary>Their values, in byte order.</summary>
+    /// <summary>By value, in byte order.</summary>
     Value = 4,
 }
 
 /// <summary>Limits for a revision; 0 for none.</summary>
-/// <param name="Min">The lowest that fits.</param>
-/// <param name="Max">The highest that fits.</param>
+/// <param name="Min">The lowest revision; inclusive.</param>
+/// <param name="Max">The highest revision; inclusive.</param>
 public readonly record struct RevisionLimits(long Min, long Max)
 {
     /// <summary>True if a revision is within them.</summary>
     internal bool Allow(long revision) => revision >= Min && (Max == 0 || revision <= Max);
 }
 
-/// <summary>What to read from a range. First the limits for revisions choose items, then they are ordered, then <see cref="Limit"/> applies.</summary>
+/// <summary>A read of a range. Items are filtered by revision, then sorted, then cut to <see cref="Limit"/>.</summary>
 /// <param name="Range">The keys.</param>
 public readonly record struct RangeQuery(KeyRange Range)
 {
@@ -59,6 +59,6 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>Only items whose last change was at these revisions.</summary>
     public RevisionLimits Modified { get; init; }
 
-    /// <summary>True if it asks for the first keys of the range as they are now. They are found without a look at the others.</summary>
+    /// <summary>True if the query reads the current keys in ascending order without filters, so that a scan can stop at the limit.</summary>
     public bool IsSimple => Revision == 0 && Order == ItemOrder.Key && !IsDescending && Created == default && Modified == default;
 }

@@ -95,5 +95,6 @@ internal static class RangeQueryCodec
         return null;
     }
 
-    private static long NumberAt(ReadOnlySpan<byte> bytes, int place) => BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (place * sizeof(long)))..]);
+    private static long NumberAt(ReadOnlySpan<byte> bytes, int position) =>
+        BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (position * sizeof(long)))..]);
 }

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv;
 
-/// <summary>Several ranges of keys taken together. A range is in it if all its keys are, even if no single one of the ranges has them all.</summary>
+/// <summary>A union of key ranges. It contains a range if it contains all its keys, even if no single one of its ranges does.</summary>
 internal sealed class RangeSet
 {
     /// <summary>Ordered, with a gap between each and the next.</summary>
@@ -24,13 +24,13 @@ internal sealed class RangeSet
         _parts = [.. parts];
     }
 
-    /// <summary>There is no empty key, so a range that starts with the shortest one has all that a range without a start has.</summary>
+    /// <summary>No key is empty, so a range from the key <c>0x00</c> is the same as a range without a start.</summary>
     private static KeyRange FromFirstKey(KeyRange range) => range.Start.Span is [0] ? range with { Start = default } : range;
 
-    /// <summary>True if the key is in it.</summary>
+    /// <summary>True if the set contains the key.</summary>
     internal bool Contains(ReadOnlySpan<byte> key) => Find(key) is { } part && part.Contains(key);
 
-    /// <summary>True if every key of the range is in it. For an empty range, its start must be.</summary>
+    /// <summary>True if the set contains every key of the range. For an empty range, it must contain the start.</summary>
     internal bool Contains(KeyRange range)
     {
         if (range.IsEmpty || Find(range.Start.Span) is not { } part)

@@ -1,5 +1,5 @@
 namespace RaftStore.Kv;
 
-/// <summary>A read could not go on, because its revision was compacted meanwhile and the versions are gone.</summary>
+/// <summary>A read could not continue, because its revision was compacted meanwhile and the versions are gone.</summary>
 public sealed class RevisionCompactedException(long revision)
     : Exception(FormattableString.Invariant($"Revision {revision} was compacted while it was being read."));

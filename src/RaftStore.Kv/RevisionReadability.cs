@@ -3,12 +3,12 @@ namespace RaftStore.Kv;
 /// <summary>Whether a revision can be read through a view.</summary>
 public enum RevisionReadability
 {
-    /// <summary>It can be read.</summary>
+    /// <summary>The revision is within the view's history.</summary>
     Readable,
 
-    /// <summary>It is below the oldest readable one: its history was dropped, or is about to be.</summary>
+    /// <summary>The revision is below the compacted one.</summary>
     Compacted,
 
-    /// <summary>The view has not reached it yet.</summary>
+    /// <summary>The revision is above the view's.</summary>
     Future,
 }

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv;
 
-/// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="Commands.UpgradeRulesCommand"/> raises it.
-/// So every build replays an entry under the rules that first applied it.</summary>
+/// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="Commands.UpgradeRulesCommand"/>
+/// raises it. So every build replays an entry under the rules that first applied it.</summary>
 /// <remarks>A released version never changes. Whatever gives an entry another result, or a state another hash, needs a new one. <c>COMMANDS.md</c> lists the
 /// differences.</remarks>
 public enum RulesVersion
@@ -12,10 +12,10 @@ public enum RulesVersion
     /// <summary>Permissions follow effects, idempotency keys belong to accounts, and every result fits into <see cref="KvResult.MaxBytes"/>.</summary>
     V2 = 2,
 
-    /// <summary>The quota counts memory, history gives way to puts, no range is too large, and the changes of a revision keep their order.</summary>
+    /// <summary>The quota counts memory, history is dropped to admit puts, ranges are unlimited, and the changes of a revision keep their order.</summary>
     V3 = 3,
 
-    /// <summary>Sizes, transactions and names are as free as etcd's, and a new leader keeps the time that a lease has left.</summary>
+    /// <summary>Sizes, transactions and names have etcd's limits, and a new leader keeps a lease's remaining time.</summary>
     V4 = 4,
 
     /// <summary>The newest version that this build supports.</summary>

@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace RaftStore.Raft;
 
-/// <summary>A member of a cluster. Founders are 1…n; an id is never reused. Zero means "nobody".</summary>
+/// <summary>The id of a member. The initial members are 1…n, and an id is never reused. Zero means none.</summary>
 public readonly record struct NodeId(uint Value) : IComparable<NodeId>
 {
-    /// <summary>Nobody: no vote given, no leader known.</summary>
+    /// <summary>No member: no vote was granted, or no leader is known.</summary>
     public static readonly NodeId None;
 
     /// <summary>True for <see cref="None"/>.</summary>
@@ -30,10 +30,10 @@ public readonly record struct NodeId(uint Value) : IComparable<NodeId>
     public static bool operator >=(NodeId left, NodeId right) => left.Value >= right.Value;
 }
 
-/// <summary>The random number that a cluster draws when it forms. Data and messages with another cluster's id are refused.</summary>
+/// <summary>The id of a cluster, chosen at random during bootstrap. Data and messages with another cluster's id are refused.</summary>
 public readonly record struct ClusterId(ulong Value)
 {
-    /// <summary>No cluster: the node has not formed one yet.</summary>
+    /// <summary>No cluster: the node is not bootstrapped yet.</summary>
     public static readonly ClusterId None;
 
     /// <summary>Sixteen lower-case hexadecimal digits.</summary>

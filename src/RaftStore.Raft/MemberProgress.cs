@@ -3,13 +3,13 @@ namespace RaftStore.Raft;
 /// <summary>What a leader knows about a member.</summary>
 /// <param name="Id">The member; the leader itself is included.</param>
 /// <param name="MatchIndex">The last entry known to be durable there.</param>
-/// <param name="State">How the leader sends entries to it.</param>
-/// <param name="LastContactMs">Milliseconds since it last answered; -1 if it never has. 0 for the leader itself.</param>
-/// <param name="AppliedIndex">The last applied index it reported.</param>
-/// <param name="IsCaughtUp">For a learner: it could become a voter now.</param>
+/// <param name="State">How the leader sends entries to the member.</param>
+/// <param name="LastContactMs">Milliseconds since the member last responded; -1 if it never has, and 0 for the leader itself.</param>
+/// <param name="AppliedIndex">The last applied index that the member reported.</param>
+/// <param name="IsCaughtUp">True for a learner that could be promoted now.</param>
 public readonly record struct MemberProgress(NodeId Id, long MatchIndex, ProgressState State, long LastContactMs, long AppliedIndex, bool IsCaughtUp)
 {
-    /// <summary>The room it last reported.</summary>
+    /// <summary>The capacity that the member last reported.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
 }
 
@@ -22,7 +22,7 @@ public enum ProgressState
     /// <summary>The logs agree: several messages are in flight.</summary>
     Replicate,
 
-    /// <summary>It needs entries that the log no longer has, so the leader sends a snapshot.</summary>
+    /// <summary>The follower needs entries that the log no longer has, so the leader sends a snapshot.</summary>
     Snapshot,
 }
 

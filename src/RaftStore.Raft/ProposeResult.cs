@@ -6,14 +6,14 @@ public enum ProposeStatus
     /// <summary>Appended to this leader's log; it may or may not commit.</summary>
     Appended,
 
-    /// <summary>This node does not lead, or is handing its leadership over; nothing was appended.</summary>
+    /// <summary>This node is not the leader, or is transferring leadership. Nothing was appended.</summary>
     NotLeader,
 
     /// <summary>Too many bytes are waiting to be applied; nothing was appended.</summary>
     Overloaded,
 }
 
-/// <summary>The answer to a proposal.</summary>
+/// <summary>The result of a proposal.</summary>
 /// <param name="Status">Whether it was appended.</param>
 /// <param name="FirstIndex">The index of the first entry; the others follow it. Set only if appended.</param>
 /// <param name="Term">Their term. Set only if appended.</param>

@@ -34,7 +34,7 @@ public sealed class RaftOptions
     /// <summary>Maximum bytes of one AppendEntries message; a larger batch travels alone.</summary>
     public int MaxAppendBytes { get; init; } = 256 << 10;
 
-    /// <summary>Maximum unanswered bytes of entries in flight to one follower.</summary>
+    /// <summary>Maximum unacknowledged bytes of entries in flight to one follower.</summary>
     public long MaxInflightBytes { get; init; } = 8L << 20;
 
     /// <summary>Maximum AppendEntries messages to one follower that may not have arrived yet.</summary>

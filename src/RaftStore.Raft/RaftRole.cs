@@ -9,9 +9,9 @@ public enum RaftRole
     /// <summary>Asks whether it could win an election, without raising its term.</summary>
     PreCandidate,
 
-    /// <summary>Campaigns.</summary>
+    /// <summary>Requests votes in a new term.</summary>
     Candidate,
 
-    /// <summary>Leads.</summary>
+    /// <summary>Accepts proposals and replicates the log.</summary>
     Leader,
 }

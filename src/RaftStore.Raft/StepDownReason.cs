@@ -6,21 +6,21 @@ public enum StepDownReason
     /// <summary>Another node was elected, or campaigns in a newer term.</summary>
     NewerTerm,
 
-    /// <summary>Too few voters answered within an election timeout.</summary>
+    /// <summary>Too few voters responded within an election timeout.</summary>
     NoQuorum,
 
-    /// <summary>Its own disk has not answered for an election timeout.</summary>
+    /// <summary>The leader's disk has completed nothing for an election timeout.</summary>
     DiskStuck,
 
-    /// <summary>Its disk is full or its memory short, and another voter has room.</summary>
+    /// <summary>The leader's disk is full or its memory is short, and another voter has capacity.</summary>
     NoCapacity,
 
-    /// <summary>An operator asked it to hand over.</summary>
+    /// <summary>An operator requested a leadership transfer.</summary>
     Transfer,
 
-    /// <summary>It no longer has a vote.</summary>
+    /// <summary>The leader is no longer a voter.</summary>
     NotVoter,
 
-    /// <summary>Its state is known to be wrong.</summary>
+    /// <summary>The leader's state machine is known to be corrupt.</summary>
     StateCorrupt,
 }

@@ -18,6 +18,6 @@ public enum TransferStatus
     /// <summary>The target is not another voter, or there is none.</summary>
     NoSuchVoter,
 
-    /// <summary>The target does not answer, or is too far behind for a quick transfer.</summary>
+    /// <summary>The target does not respond, or is too far behind for a quick transfer.</summary>
     Lagging,
 }

@@ -7,26 +7,26 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage;
 
-/// <summary>How far a node has got with forming its cluster.</summary>
+/// <summary>A node's progress in bootstrapping its cluster.</summary>
 public enum BootstrapPhase
 {
-    /// <summary>The cluster id is drawn and saved here, but maybe not yet by every founder: nobody may vote.</summary>
+    /// <summary>The cluster id is saved here, but perhaps not yet by every initial member. The node may not vote.</summary>
     Forming,
 
-    /// <summary>Every founder has the cluster id: the node votes.</summary>
+    /// <summary>Every initial member has the cluster id. The node votes.</summary>
     Formed,
 }
 
 /// <summary>The owner of a data directory, as saved in <c>identity.json</c>.</summary>
-/// <param name="Cluster">The cluster.</param>
+/// <param name="Cluster">The cluster's id.</param>
 /// <param name="Node">This node's id in the cluster.</param>
-/// <param name="Name">Its name.</param>
-/// <param name="State">Whether the cluster is formed.</param>
-/// <param name="InitialMembers">The founding configuration, in force until a snapshot or an entry brings another. For a node that joined later: the members
-/// it was told when it joined, including itself.</param>
+/// <param name="Name">This node's name.</param>
+/// <param name="State">Whether bootstrap is complete.</param>
+/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later: the members when it
+/// joined, including itself.</param>
 public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
 {
-    /// <summary>The number with which a joining node's directory claimed its id; 0 for a founder.</summary>
+    /// <summary>The number with which a joining node's directory claimed its id; 0 for a initial member.</summary>
     public ulong Instance { get; init; }
 }
 
@@ -67,16 +67,16 @@ public sealed class DataDirectory : IDisposable
     {
         try
         {
-            return OpenOrMake(files, path);
+            return OpenOrCreate(files, path);
         }
         catch (StorageIoException failure) when (Array.IndexOf(BadPathErrnos, failure.Errno) >= 0)
         {
-            throw new DataDirectoryException(path, -1, failure.Errno is Errno.AlreadyExists or Errno.NotDirectory && FileInTheWay(files, path) is { } file
+            throw new DataDirectoryException(path, -1, failure.Errno is Errno.AlreadyExists or Errno.NotDirectory && FindBlockingFile(files, path) is { } file
                 ? $"{(file == path ? "it" : file)} is a file, not a directory" : $"{failure.Message}. Choose a directory that this user can read and write");
         }
     }
 
-    /// <summary>The directory.</summary>
+    /// <summary>The path, as it was passed to <see cref="Open"/>.</summary>
     public string Path { get; }
 
     /// <summary>The directory of the log.</summary>
@@ -85,7 +85,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The directory of the snapshots.</summary>
     public string SnapshotPath => DurableFiles.Combine(Path, SnapshotsName);
 
-    /// <summary>Marks a node whose state is known to be wrong; it survives a restart.</summary>
+    /// <summary>The marker of a node whose state is known to be corrupt. It survives a restart.</summary>
     public QuarantineMarker Quarantine => new(_files, Path);
 
     /// <summary>Null while the directory is empty.</summary>
@@ -95,18 +95,18 @@ public sealed class DataDirectory : IDisposable
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
     /// <summary>Where the old contents are kept after a cluster with that id has replaced them.</summary>
-    public string ArchivePath(ClusterId coming) => DirectoryReplacement.ArchivePath(Path, coming);
+    public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
     /// <exception cref="StorageIoException">Some of it may still be there; it does no harm.</exception>
     public void DiscardReplacement() => DirectoryReplacement.Discard(_files, Path);
 
-    /// <summary>Replaces identity, log and snapshots by those under <see cref="ReplacementPath"/>, and keeps the old ones aside. A crash leaves either
-    /// the old or the new: the next <see cref="Open"/> finishes an exchange that had begun.</summary>
+    /// <summary>Replaces identity, log and snapshots by those under <see cref="ReplacementPath"/>, and archives the old ones. A crash leaves either the old or
+    /// the new: the next <see cref="Open"/> finishes an exchange that had begun.</summary>
     /// <exception cref="StorageIoException">It is not known which of the two is durable.</exception>
     public void CommitReplacement()
     {
-        DirectoryReplacement.Decide(_files, Path, LockName);
+        DirectoryReplacement.Commit(_files, Path, LockName);
         DirectoryReplacement.Finish(_files, Path, [WalName, SnapshotsName]);
         Identity = ReadIdentity(_files, Path);
     }
@@ -131,15 +131,15 @@ public sealed class DataDirectory : IDisposable
         Identity = identity;
     }
 
-    /// <summary>The number with which this directory claims an id when its node joins a cluster. It is drawn once and durable before it is returned. A
-    /// node that dies while joining asks again with the same number; a node with a new disk cannot.</summary>
+    /// <summary>The number with which this directory claims an id when its node joins a cluster. It is generated once and durable before it is returned. A node
+    /// that dies while joining asks again with the same number; a node with a new disk cannot.</summary>
     /// <exception cref="DataDirectoryException">The file that holds it is damaged.</exception>
-    public ulong GetOrCreateInstance(Func<ulong> draw)
+    public ulong GetOrCreateInstance(Func<ulong> generate)
     {
         string path = DurableFiles.Combine(Path, InstanceName);
         if (_files.FileExists(path))
         {
-            byte[] text = DurableFiles.ReadWhole(_files, path, InstanceBytes);
+            byte[] text = DurableFiles.ReadAll(_files, path, InstanceBytes);
             return text.Length == InstanceBytes
                 && ulong.TryParse(text.AsSpan(..^1), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong known) && known != 0
                 ? known
@@ -148,16 +148,16 @@ public sealed class DataDirectory : IDisposable
                     + "and start it again");
         }
 
-        ulong drawn = Math.Max(1, draw());
-        DurableFiles.Replace(_files, Path, InstanceName, Encoding.ASCII.GetBytes(drawn.ToString("x16", CultureInfo.InvariantCulture) + "\n"));
-        return drawn;
+        ulong generated = Math.Max(1, generate());
+        DurableFiles.Replace(_files, Path, InstanceName, Encoding.ASCII.GetBytes(generated.ToString("x16", CultureInfo.InvariantCulture) + "\n"));
+        return generated;
     }
 
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 
     /// <summary>The file that is in the way: the path itself or one of its parents, if that is a file and not a directory. Otherwise null.</summary>
-    private static string? FileInTheWay(IFileSystem files, string path)
+    private static string? FindBlockingFile(IFileSystem files, string path)
     {
         for (string? rest = path.TrimEnd('/'); rest is { Length: > 0 }; rest = System.IO.Path.GetDirectoryName(rest))
         {
@@ -170,7 +170,7 @@ public sealed class DataDirectory : IDisposable
         return null;
     }
 
-    private static DataDirectory OpenOrMake(IFileSystem files, string path)
+    private static DataDirectory OpenOrCreate(IFileSystem files, string path)
     {
         if (files.DirectoryExists(path))
         {
@@ -182,7 +182,7 @@ public sealed class DataDirectory : IDisposable
         }
         else
         {
-            DurableFiles.MakeDirectory(files, path.TrimEnd('/'));
+            DurableFiles.CreateDirectory(files, path.TrimEnd('/'));
         }
 
         IDisposable held = files.TryLock(DurableFiles.Combine(path, LockName)) ?? throw new DataDirectoryException(
@@ -223,9 +223,9 @@ public sealed class DataDirectory : IDisposable
             return null;
         }
 
-        NodeIdentity identity = IdentityFile.Decode(identityPath, DurableFiles.ReadWhole(files, identityPath, IdentityFile.MaxLengthBytes));
+        NodeIdentity identity = IdentityFile.Decode(identityPath, DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes));
         string walPath = DurableFiles.Combine(path, WalName);
-        if (identity.State == BootstrapPhase.Formed && !(files.DirectoryExists(walPath) && WalDirectory.IsBegun(files, walPath)))
+        if (identity.State == BootstrapPhase.Formed && !(files.DirectoryExists(walPath) && WalDirectory.IsInitialized(files, walPath)))
         {
             throw new DataDirectoryException(walPath, -1,
                 $"the log of node {identity.Name} is missing. Move it back, or replace the node; if it was the only one, restore a backup");

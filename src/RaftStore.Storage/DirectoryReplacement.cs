@@ -3,10 +3,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
-/// <summary>Replaces the identity, log and snapshots of a data directory, and keeps the old ones aside. A crash leaves either all of the old ones or
-/// all of the new ones.</summary>
-/// <remarks>The new contents are completed in <c>recovery.tmp</c>, which has no effect. Renaming it to <c>recovery</c> decides: from then on, opening
-/// the directory first finishes the exchange, name by name. The identity goes last; while it is in <c>recovery</c>, the exchange is unfinished.
+/// <summary>Replaces the identity, log and snapshots of a data directory, and archives the old ones. A crash leaves either all of the old ones or all of the
+/// new ones.</summary>
+/// <remarks>The new contents are completed in <c>recovery.tmp</c>, which has no effect. Renaming it to <c>recovery</c> is the commit point: from then on,
+/// opening the directory first finishes the exchange, name by name. The identity goes last; while it is in <c>recovery</c>, the exchange is unfinished.
 /// <c>FORMAT.md</c> covers every crash.</remarks>
 internal static class DirectoryReplacement
 {
@@ -14,12 +14,12 @@ internal static class DirectoryReplacement
     internal const string TemporaryName = PendingName + DurableFiles.TemporarySuffix;
 
     private const string PendingName = "recovery";
-    private const string AsidePrefix = "before-";
+    private const string ArchivePrefix = "before-";
 
-    /// <summary>True if an exchange was decided but is not finished.</summary>
+    /// <summary>True if an exchange is committed but is not finished.</summary>
     internal static bool IsPending(IFileSystem files, string path) => files.FileExists(DurableFiles.Combine(PendingPath(path), IdentityFile.Name));
 
-    /// <summary>Removes what an earlier, undecided attempt left. It has no effect, durable or not.</summary>
+    /// <summary>Removes what an earlier, uncommitted attempt left. It has no effect, durable or not.</summary>
     internal static void Discard(IFileSystem files, string path)
     {
         string temporary = DurableFiles.Combine(path, TemporaryName);
@@ -29,8 +29,8 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>Decides the exchange. The contents of <see cref="TemporaryName"/> must be durable.</summary>
-    internal static void Decide(IFileSystem files, string path, string lockName)
+    /// <summary>Commits the exchange. The contents of <see cref="TemporaryName"/> must be durable.</summary>
+    internal static void Commit(IFileSystem files, string path, string lockName)
     {
         // An earlier exchange leaves an empty directory, apart from its lock, and a rename may replace an empty directory.
         string oldLock = DurableFiles.Combine(PendingPath(path), lockName);
@@ -48,50 +48,50 @@ internal static class DirectoryReplacement
     internal static void Finish(IFileSystem files, string path, IReadOnlyList<string> names)
     {
         string identityPath = DurableFiles.Combine(PendingPath(path), IdentityFile.Name);
-        ClusterId coming = IdentityFile.Decode(identityPath, DurableFiles.ReadWhole(files, identityPath, IdentityFile.MaxLengthBytes)).Cluster;
-        string aside = ArchivePath(path, coming);
-        files.CreateDirectory(aside);
+        ClusterId replacement = IdentityFile.Decode(identityPath, DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes)).Cluster;
+        string archive = ArchivePath(path, replacement);
+        files.CreateDirectory(archive);
         files.SyncDirectory(path);
-        PutMarkAside(files, path, aside);
+        ArchiveMarker(files, path, archive);
         foreach (string name in names.Append(IdentityFile.Name))
         {
-            Exchange(files, path, aside, name);
+            Exchange(files, path, archive, name);
         }
     }
 
     /// <summary>Where the old contents are kept after that cluster has replaced them.</summary>
-    internal static string ArchivePath(string path, ClusterId coming) => DurableFiles.Combine(path, AsidePrefix + coming);
+    internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
 
-    // This mark is about the old state, so it moves aside before the new state comes. If it is already gone, this exchange was resumed.
-    private static void PutMarkAside(IFileSystem files, string path, string aside)
+    // The quarantine marker describes the old state, so it is archived first. If it is already gone, this exchange was resumed.
+    private static void ArchiveMarker(IFileSystem files, string path, string archive)
     {
-        string mark = DurableFiles.Combine(path, QuarantineMarker.Name);
-        if (files.FileExists(mark))
+        string marker = DurableFiles.Combine(path, QuarantineMarker.Name);
+        if (files.FileExists(marker))
         {
-            files.Rename(mark, DurableFiles.Combine(aside, QuarantineMarker.Name));
-            files.SyncDirectory(aside);
+            files.Rename(marker, DurableFiles.Combine(archive, QuarantineMarker.Name));
+            files.SyncDirectory(archive);
             files.SyncDirectory(path);
         }
     }
 
-    private static void Exchange(IFileSystem files, string path, string aside, string name)
+    private static void Exchange(IFileSystem files, string path, string archive, string name)
     {
-        string coming = DurableFiles.Combine(PendingPath(path), name);
-        if (!Exists(files, coming))
+        string replacement = DurableFiles.Combine(PendingPath(path), name);
+        if (!Exists(files, replacement))
         {
             return;
         }
 
         // The new one has not been moved yet, so the one with this name is the old one.
-        string place = DurableFiles.Combine(path, name);
-        if (Exists(files, place))
+        string current = DurableFiles.Combine(path, name);
+        if (Exists(files, current))
         {
-            files.Rename(place, DurableFiles.Combine(aside, name));
-            files.SyncDirectory(aside);
+            files.Rename(current, DurableFiles.Combine(archive, name));
+            files.SyncDirectory(archive);
             files.SyncDirectory(path);
         }
 
-        files.Rename(coming, place);
+        files.Rename(replacement, current);
         files.SyncDirectory(path);
         files.SyncDirectory(PendingPath(path));
     }

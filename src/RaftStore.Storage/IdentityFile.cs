@@ -20,7 +20,7 @@ internal static class IdentityFile
     /// <summary>The file's name in the data directory.</summary>
     internal const string Name = "identity.json";
 
-    /// <summary>The maximum length: 7 founders with names and addresses take 2 KiB, so this has room for hundreds.</summary>
+    /// <summary>The maximum length: 7 members with names and addresses take 2 KiB, so hundreds fit.</summary>
     internal const int MaxLengthBytes = 1 << 20;
 
     private const int Format = 1;

@@ -4,15 +4,15 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
-/// <summary>Why a node was quarantined, according to its mark.</summary>
-/// <param name="Index">The applied index at which the hashes were compared; 0 if the mark does not say.</param>
+/// <summary>Why a node was quarantined, according to its marker.</summary>
+/// <param name="Index">The applied index at which the hashes were compared; 0 if the marker is unreadable.</param>
 /// <param name="OwnHash">The hash of the node's own state.</param>
 /// <param name="OtherHash">The hash of the others' state.</param>
 /// <param name="HasMajority">True if a majority agreed on the other hash.</param>
 public sealed record QuarantineInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
-/// <summary>The file that marks this node's state as known to be wrong. Only its existence counts. The content is for people, so even a damaged file is
-/// a mark. One thread at a time.</summary>
+/// <summary>The file that marks this node's state as corrupt. Only its existence counts. The content is for people, so even a damaged file is a marker. Not
+/// thread-safe.</summary>
 public sealed class QuarantineMarker
 {
     /// <summary>The file's name in the data directory.</summary>
@@ -34,7 +34,7 @@ public sealed class QuarantineMarker
 
     private string Path => DurableFiles.Combine(_directory, Name);
 
-    /// <summary>Reads the mark; null if there is none.</summary>
+    /// <summary>Reads the marker; null if there is none.</summary>
     public QuarantineInfo? Read()
     {
         if (!_files.FileExists(Path))
@@ -44,7 +44,7 @@ public sealed class QuarantineMarker
 
         try
         {
-            using JsonDocument document = JsonDocument.Parse(DurableFiles.ReadWhole(_files, Path, MaxLengthBytes));
+            using JsonDocument document = JsonDocument.Parse(DurableFiles.ReadAll(_files, Path, MaxLengthBytes));
             JsonElement root = document.RootElement;
             return new QuarantineInfo(
                 Math.Max(0, root.GetProperty("index").GetInt64()),
@@ -59,26 +59,26 @@ public sealed class QuarantineMarker
         }
     }
 
-    /// <summary>Makes a mark durable, replacing any earlier one.</summary>
+    /// <summary>Writes the marker durably, replacing any earlier one.</summary>
     /// <exception cref="StorageIoException">It is not known to be durable.</exception>
-    public void Write(QuarantineInfo note)
+    public void Write(QuarantineInfo info)
     {
         ArrayBufferWriter<byte> text = new();
         using (Utf8JsonWriter json = new(text, Layout))
         {
             json.WriteStartObject();
-            json.WriteNumber("index", note.Index);
-            json.WriteString("ownHash", note.OwnHash);
-            json.WriteString("otherHash", note.OtherHash);
-            json.WriteBoolean("hasMajority", note.HasMajority);
+            json.WriteNumber("index", info.Index);
+            json.WriteString("ownHash", info.OwnHash);
+            json.WriteString("otherHash", info.OtherHash);
+            json.WriteBoolean("hasMajority", info.HasMajority);
             json.WriteEndObject();
         }
 
         DurableFiles.Replace(_files, _directory, Name, text.WrittenSpan);
     }
 
-    /// <summary>Removes the mark, durably.</summary>
-    /// <exception cref="StorageIoException">It is not known whether the next start will find the mark.</exception>
+    /// <summary>Removes the marker, durably.</summary>
+    /// <exception cref="StorageIoException">It is not known whether the next start will find the marker.</exception>
     public void Remove()
     {
         if (_files.FileExists(Path))

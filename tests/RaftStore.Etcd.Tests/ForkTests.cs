@@ -120,7 +120,7 @@ public sealed class ForkTests
 
     // Defect: a bump to the limit was accepted, and then no backup could be restored.
     [Fact]
-    public async Task Bump_AsHighAsAccepted_LeavesRoomForARestore()
+    public async Task Bump_AsHighAsAccepted_StillAllowsARestore()
     {
         using TestCluster cluster = await TestCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];

@@ -130,7 +130,7 @@ public sealed class MemoryCaseTests : IDisposable
     }
 
     [Fact]
-    public async Task Responses_NeverReadOnOneConnection_HoldUpNobodyElse()
+    public async Task Responses_NeverReadOnOneConnection_BlockNoOtherClient()
     {
         TestNode node = await StartAsync(1);
         EtcdCaller other = Connect(node);

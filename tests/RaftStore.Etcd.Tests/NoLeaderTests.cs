@@ -9,7 +9,7 @@ namespace RaftStore.Etcd.Tests;
 public sealed class NoLeaderTests
 {
     [Fact]
-    public async Task Node_WithoutALeader_ServesOnlyThoseWhoAllowIt()
+    public async Task Node_WithoutALeader_ServesOnlyCallsThatNeedNoLeader()
     {
         using TestCluster cluster = await TestCluster.StartAsync(2);
         TestNode left = cluster.Nodes[0];

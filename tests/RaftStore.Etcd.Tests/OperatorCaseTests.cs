@@ -82,7 +82,7 @@ public sealed class OperatorCaseTests
     }
 
     [Fact]
-    public async Task Connections_LeakedByOneClient_GiveWayToOthers()
+    public async Task Connections_LeakedByOneClient_AreEvictedForOthers()
     {
         using TestCluster cluster = await TestCluster.StartAsync(1, "--connection-limit", "20");
         TestNode node = cluster.Nodes[0];
@@ -102,7 +102,7 @@ public sealed class OperatorCaseTests
     }
 
     [Fact]
-    public async Task Founder_LostItsVolume_JoinsWithTheSameCommandOnceReplaced()
+    public async Task InitialMember_LostItsVolume_JoinsWithTheSameCommandOnceReplaced()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);
         TestNode lost = cluster.Nodes[2];
@@ -127,10 +127,10 @@ public sealed class OperatorCaseTests
     public async Task PeerListen_OnEveryIPv6Address_TakesIPv4Too()
     {
         using TestCluster cluster = new(2);
-        string founders = string.Join(',', cluster.Nodes.Select(node => $"{node.Name}=localhost:{node.PeerPort}"));
+        string initialMembers = string.Join(',', cluster.Nodes.Select(node => $"{node.Name}=localhost:{node.PeerPort}"));
         ServerProcess Start(TestNode node, string host) => ServerProcess.Start(
         [
-            "--name", node.Name, "--data", node.DataPath, "--listen", node.ClientAddress, "--cluster", founders, "--insecure",
+            "--name", node.Name, "--data", node.DataPath, "--listen", node.ClientAddress, "--cluster", initialMembers, "--insecure",
             "--peer-listen", $"{host}:{node.PeerPort}", "--peer-advertise", $"localhost:{node.PeerPort}",
         ]);
 

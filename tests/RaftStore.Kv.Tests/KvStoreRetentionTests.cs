@@ -235,7 +235,7 @@ public sealed class KvStoreRetentionTests
     }
 
     [Fact]
-    public void Compact_QuotaReached_MakesRoomForPuts()
+    public void Compact_QuotaReached_FreesSpaceForPuts()
     {
         KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100 });
         for (int i = 0; i < 10; i++)

@@ -24,7 +24,7 @@ public sealed class MemoryRulesTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void Upgrade_OperatorsLimits_StayAndTheDefaultsGo()
+    public void Upgrade_ToVersion3_KeepsChangedLimitsAndUnsetsDefaults()
     {
         Assert.Equal((KvLimits.None, KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs, View.Limits.MaxRangeKeys));
 
@@ -35,7 +35,7 @@ public sealed class MemoryRulesTests : IDisposable
     }
 
     [Fact]
-    public void Quota_OperatorsAndMemorys_IsTheLowerOne()
+    public void Quota_ConfiguredAndMemoryQuota_IsTheLowerOne()
     {
         Set("memoryQuotaBytes", 1 << 20);
         Set("quotaBytes", 1 << 30);
@@ -53,7 +53,7 @@ public sealed class MemoryRulesTests : IDisposable
         Assert.Equal((0, HistoryWait.Nothing), (View.CompactedRevision, _store.HistoryWait));
     }
 
-    // Defect: the newest 1,000 revisions never aged, so one key of a mebibyte filled the memory, and all puts were refused for good.
+    // Defect: the newest 1,000 revisions never aged, so one key of 1 MiB filled the memory, and all puts were refused for good.
     [Fact]
     public void OneKey_OverwrittenWithoutEnd_NeverExceedsHistorysShare()
     {
@@ -173,7 +173,7 @@ public sealed class MemoryRulesTests : IDisposable
     [InlineData(ReaderKind.Backup, false, false, 0)]
     [InlineData(ReaderKind.Backup, false, true, 2)]
     [InlineData(ReaderKind.Node, false, true, 0)]
-    public void Reader_OfACompactedRevision_KeepsItOnlyAsLongAsItsKindMay(ReaderKind kind, bool makesProgress, bool isMemoryShort, int lostAtCheck)
+    public void Reader_OfACompactedRevision_ExpiresAccordingToItsKind(ReaderKind kind, bool makesProgress, bool isMemoryShort, int lostAtCheck)
     {
         Fill(100, valueBytes: 300_000);
         using KvReader reader = _store.OpenReader(kind)!;

@@ -61,7 +61,7 @@ public sealed class RulesVersionTests
     [Theory]
     [InlineData(RulesVersion.V1, KvStatus.Done)]
     [InlineData(RulesVersion.V2, KvStatus.Forbidden)]
-    public void Lease_WithAKeyOfSomebodyElse_IsEndedByItsMakerOnlyUnderTheFirstRules(RulesVersion rules, KvStatus status)
+    public void Lease_WithAKeyOfAnotherAccount_IsRevokedByItsOwnerOnlyUnderRulesVersion1(RulesVersion rules, KvStatus status)
     {
         EnableAuth(rules);
         Apply(Eve, new GrantLeaseCommand(7, KvLease.MaxTtlMs).Encode());
@@ -73,7 +73,7 @@ public sealed class RulesVersionTests
     [Theory]
     [InlineData(RulesVersion.V1, KvStatus.KeyReused)]
     [InlineData(RulesVersion.V2, KvStatus.Done)]
-    public void IdempotencyKey_OfTwoAccounts_IsSharedOnlyUnderTheFirstRules(RulesVersion rules, KvStatus status)
+    public void IdempotencyKey_OfTwoAccounts_IsSharedOnlyUnderRulesVersion1(RulesVersion rules, KvStatus status)
     {
         EnableAuth(rules);
         Apply(Eve, IdempotentCommand.Encode("order-1", PutCommand.Encode("b"u8, "v"u8)));
@@ -114,7 +114,7 @@ public sealed class RulesVersionTests
     [InlineData(RulesVersion.V4, 60_000, 20_000, 60_000)]
     [InlineData(RulesVersion.V4, 60_000, 55_000, 65_000)]
     [InlineData(RulesVersion.V4, 3000, 2000, 5000)]
-    public void Lease_NewLeader_KeepsTheTimeLeftButTimeToReconnect(RulesVersion rules, long ttlMs, long electedMs, long endMs)
+    public void Lease_NewLeader_KeepsTheRemainingTimeWithAGracePeriod(RulesVersion rules, long ttlMs, long electedMs, long endMs)
     {
         Step.UpgradeTo(rules).ApplyTo(_store);
         Apply(new ExpireLeasesCommand(1).Encode());
@@ -158,7 +158,7 @@ public sealed class RulesVersionTests
 
     // Defect: the delete was refused in the middle of the transaction, which stopped every node.
     [Fact]
-    public void Transaction_PutsIntoALimitedRangeAndDeletesIt_IsCarriedOut()
+    public void Transaction_PutsIntoALimitedRangeAndDeletesIt_IsExecuted()
     {
         Step.UpgradeTo(RulesVersion.V4).ApplyTo(_store);
         Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("rangeKeysMax")!, 1)]));

@@ -4,7 +4,7 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests;
 
-/// <summary>A node whose state is wrong but whose log is right votes and replicates, but does not lead.</summary>
+/// <summary>A node whose state is corrupt but whose log is intact votes and replicates, but does not lead.</summary>
 public sealed class ForbidLeadingTests
 {
     [Fact]

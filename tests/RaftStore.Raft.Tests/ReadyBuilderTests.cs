@@ -24,7 +24,7 @@ public sealed class ReadyBuilderTests
     }
 
     [Fact]
-    public void Answers_TermEndedBeforeTakeReady_AreDropped()
+    public void Responses_TermEndedBeforeTakeReady_AreDropped()
     {
         var node = new Driver();
         node.Raft.Step(new VoteRequest(Node(2), Node(1), 5, EntryId.Zero));

@@ -88,7 +88,7 @@ public sealed class StalenessTrackerTests
 
     // The age counts from the start of the round, because its answers may have taken long.
     [Fact]
-    public void Leader_LateAnswers_ContactIsAsOldAsTheirRound()
+    public void Leader_LateResponses_ContactIsAsOldAsTheirRound()
     {
         Driver node = new Driver().Elected();
         node.Elapse(100);

@@ -10,15 +10,15 @@ namespace RaftStore.Raft.Tests;
 public sealed class TermGuardTests
 {
     private const uint Member = 2;
-    private const uint Stranger = 9;
+    private const uint NonMember = 9;
     private const long Absurd = 1L << 60;
 
     public static TheoryData<string> Kinds() => [.. MessagesOf(Node(Member), 1, 0).Select(message => message.GetType().Name)];
 
-    /// <summary>Not even in the current term: that would give the stranger a vote, or make it a leader.</summary>
+    /// <summary>Not even in the current term: that would give the non-member a vote, or make it a leader.</summary>
     [Theory]
     [MemberData(nameof(Kinds))]
-    public void Stranger_DuringLeaderContact_ChangesNothing(string kind)
+    public void NonMember_DuringLeaderContact_ChangesNothing(string kind)
     {
         foreach (Func<Driver> start in Starts())
         {
@@ -27,7 +27,7 @@ public sealed class TermGuardTests
                 foreach (long number in (long[])[0, 1, Absurd])
                 {
                     Driver node = start();
-                    ExpectUnchanged(node, MessageOf(kind, Node(Stranger), node.Raft.Term + ahead, number));
+                    ExpectUnchanged(node, MessageOf(kind, Node(NonMember), node.Raft.Term + ahead, number));
                 }
             }
         }
@@ -78,7 +78,7 @@ public sealed class TermGuardTests
     }
 
     [Fact]
-    public void Member_PlausibleTerm_IsBelieved()
+    public void Member_PlausibleTerm_IsAccepted()
     {
         Driver node = new Driver().Following(3, 1);
 
@@ -104,15 +104,15 @@ public sealed class TermGuardTests
         node.Elected();
     }
 
-    /// <summary>Otherwise a stranger that reaches a node whose cluster has lost its majority could move it out of the others' reach.</summary>
+    /// <summary>Otherwise a non-member that reaches a node whose cluster has lost its majority could move it out of the others' reach.</summary>
     [Fact]
-    public void Stranger_LongWithoutLeader_RaisesTheTermOnlyALittle()
+    public void NonMember_LongWithoutLeader_RaisesTheTermOnlyALittle()
     {
         Driver node = new Driver().Following(3, 1);
         for (int i = 0; i < 200; i++)
         {
             node.Elapse(5000);
-            node.Step(new VoteRequest(Node(Stranger), node.Id, node.Raft.Term + 1000, new EntryId(9, 1)));
+            node.Step(new VoteRequest(Node(NonMember), node.Id, node.Raft.Term + 1000, new EntryId(9, 1)));
             node.Sync();
         }
 
@@ -122,19 +122,19 @@ public sealed class TermGuardTests
         Assert.Equal(node.Raft.Term, other.Raft.Term);
     }
 
-    /// <summary>Otherwise a node that a stranger has deceived once would never follow the real leader of that term.</summary>
+    /// <summary>Otherwise a node that a non-member has deceived once would never follow the real leader of that term.</summary>
     [Fact]
-    public void Follower_OfStranger_SwitchesToMemberLeadingThatTerm()
+    public void Follower_OfNonMember_SwitchesToMemberLeadingThatTerm()
     {
         Driver node = new Driver().Following(3, 1);
         node.Elapse(5000);
-        node.Step(new Heartbeat(Node(Stranger), node.Id, 2, 0, 0, -1, 0, 0));
-        Assert.Equal((2L, Node(Stranger)), (node.Raft.Term, node.Raft.Leader));
+        node.Step(new Heartbeat(Node(NonMember), node.Id, 2, 0, 0, -1, 0, 0));
+        Assert.Equal((2L, Node(NonMember)), (node.Raft.Term, node.Raft.Leader));
 
         node.Step(new Heartbeat(Node(Member), node.Id, 2, 0, 0, -1, 0, 0));
         Assert.Equal((2L, Node(Member)), (node.Raft.Term, node.Raft.Leader));
 
-        node.Step(new Heartbeat(Node(Stranger), node.Id, 2, 0, 0, -1, 0, 0));
+        node.Step(new Heartbeat(Node(NonMember), node.Id, 2, 0, 0, -1, 0, 0));
         Assert.Equal(Node(Member), node.Raft.Leader);
     }
 
@@ -159,7 +159,7 @@ public sealed class TermGuardTests
         node.Step(message);
 
         Assert.True(before == Look(), $"{message} made {Look()} of {before}");
-        Assert.DoesNotContain(node.Writes, write => write.HardState is { } written && (written.Term != before.Item1 || written.VotedFor == Node(Stranger)));
+        Assert.DoesNotContain(node.Writes, write => write.HardState is { } written && (written.Term != before.Item1 || written.VotedFor == Node(NonMember)));
     }
 
     private static IEnumerable<Func<Driver>> Starts() =>

@@ -50,7 +50,7 @@ public sealed class DataDirectoryTests
     }
 
     [Fact]
-    public void WriteIdentity_NodeReplacesNamesake_ReturnsIt()
+    public void WriteIdentity_NodeReplacesOneWithItsName_ReturnsIt()
     {
         CrashingFileSystem disk = new();
         Member[] voters = [new(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
@@ -179,7 +179,7 @@ public sealed class DataDirectoryTests
     }
 
     [Fact]
-    public void Forming_AnotherCluster_StartsNewLog()
+    public void Bootstrap_AnotherCluster_StartsNewLog()
     {
         CrashingFileSystem disk = new();
         using DataDirectory directory = DataDirectory.Open(disk, Root);
@@ -194,7 +194,7 @@ public sealed class DataDirectoryTests
     }
 
     [Fact]
-    public void PowerCut_DuringForming_LeavesOldOrNewIdentity()
+    public void PowerCut_DuringBootstrap_LeavesOldOrNewIdentity()
     {
         for (int step = 1; ; step++)
         {

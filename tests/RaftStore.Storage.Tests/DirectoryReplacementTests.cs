@@ -12,7 +12,7 @@ public sealed class DirectoryReplacementTests
     private static readonly ClusterId Coming = new(0xFEDCBA9876543210);
 
     [Fact]
-    public void CommitReplacement_Done_KeepsOldAside()
+    public void CommitReplacement_Done_ArchivesTheOldContents()
     {
         CrashingFileSystem disk = Prepared(out byte[] oldIdentity);
         using (DataDirectory directory = DataDirectory.Open(disk, Root))

@@ -11,7 +11,7 @@ public sealed class QuarantineMarkerTests
     private static readonly QuarantineInfo Note = new(3000, "0102030405060708090a0b0c0d0e0f10", "1112131415161718191a1b1c1d1e1f20", HasMajority: false);
 
     [Fact]
-    public void Mark_Written_FoundUntilRemoved()
+    public void Marker_Written_FoundUntilRemoved()
     {
         CrashingFileSystem disk = Formed();
         Assert.Null(MarkOf(disk).Read());
@@ -32,7 +32,7 @@ public sealed class QuarantineMarkerTests
     [InlineData("[]")]
     [InlineData("{\"index\":\"x\"}")]
     [InlineData("{\"index\":1,\"ownHash\":\"a\",\"otherHash\":\"b\"}")]
-    public void Mark_Damaged_CountsAsFoundByAMajority(string content)
+    public void Marker_Damaged_CountsAsFoundByAMajority(string content)
     {
         CrashingFileSystem disk = Formed();
         MarkOf(disk).Write(Note);
@@ -42,7 +42,7 @@ public sealed class QuarantineMarkerTests
     }
 
     [Fact]
-    public void PowerCut_AnyStep_LeavesOldOrNewMark()
+    public void PowerCut_AnyStep_LeavesOldOrNewMarker()
     {
         bool crashed = true;
         for (int step = 1; crashed; step++)
@@ -74,7 +74,7 @@ public sealed class QuarantineMarkerTests
     }
 
     [Fact]
-    public void CommitReplacement_MarkedDirectory_MovesMarkAside()
+    public void CommitReplacement_MarkedDirectory_ArchivesTheMarker()
     {
         ClusterId coming = new(0xFEDCBA9876543210);
         bool crashed = true;

@@ -1,9 +1,9 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>A view was asked for a key that its reader may not read. Nothing about the key has been looked up.</summary>
-public sealed class AccessDeniedException(bool isKnown)
-    : Exception(isKnown ? "The caller may not read these keys." : "Only callers with a name may read keys.")
+/// <summary>The caller may not read a key. It is thrown before the key is looked up.</summary>
+public sealed class AccessDeniedException(bool isAuthenticated)
+    : Exception(isAuthenticated ? "The caller may not read these keys." : "Only callers with a name may read keys.")
 {
-    /// <summary>False if the caller has no name.</summary>
-    public bool IsAuthenticated => isKnown;
+    /// <summary>False if the caller is anonymous.</summary>
+    public bool IsAuthenticated => isAuthenticated;
 }

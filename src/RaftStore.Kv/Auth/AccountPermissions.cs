@@ -1,72 +1,72 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>Everything that somebody may do: the rights of all their roles.</summary>
+/// <summary>The permissions of a caller: the union of those of its roles.</summary>
 public sealed class AccountPermissions
 {
-    /// <summary>Those of a caller without a name: none.</summary>
-    public static readonly AccountPermissions None = new([], AdminPermissions.None, isKnown: false, isRoot: false);
+    /// <summary>The permissions of an anonymous caller.</summary>
+    public static readonly AccountPermissions None = new([], AdminPermissions.None, isAuthenticated: false, isRoot: false);
 
-    /// <summary>Every right there is: those of the role <see cref="AuthRole.Root"/>, and of everybody while nothing is checked.</summary>
-    public static readonly AccountPermissions All = new([], AdminPermissions.All, isKnown: true, isRoot: true);
+    /// <summary>All permissions: those of the role <see cref="AuthRole.Root"/>, and of every caller while authentication is off.</summary>
+    public static readonly AccountPermissions All = new([], AdminPermissions.All, isAuthenticated: true, isRoot: true);
 
     private readonly RangeSet _readable;
     private readonly RangeSet _writable;
     private readonly bool _isRoot;
-    private Action<KeyRange, KeyAccess>? _onAsked;
+    private Action<KeyRange, KeyAccess>? _observer;
 
-    private AccountPermissions(IReadOnlyList<KeyPermission> permissions, AdminPermissions admin, bool isKnown, bool isRoot)
+    private AccountPermissions(IReadOnlyList<KeyPermission> permissions, AdminPermissions admin, bool isAuthenticated, bool isRoot)
     {
         _readable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Read)).Select(permission => permission.Keys));
         _writable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Write)).Select(permission => permission.Keys));
         Admin = admin;
-        IsAuthenticated = isKnown;
+        IsAuthenticated = isAuthenticated;
         _isRoot = isRoot;
     }
 
-    /// <summary>True for an account, whatever its roles.</summary>
+    /// <summary>True if the caller has an account, whatever its roles.</summary>
     public bool IsAuthenticated { get; }
 
-    /// <summary>True if nothing is forbidden, and nobody wants to know what is asked.</summary>
-    public bool IsUnrestricted => _isRoot && _onAsked is null;
+    /// <summary>True if checks can be skipped: everything is allowed, and there is no observer.</summary>
+    public bool IsUnrestricted => _isRoot && _observer is null;
 
-    /// <summary>What they may do with the cluster.</summary>
+    /// <summary>The permissions to administer the cluster.</summary>
     public AdminPermissions Admin { get; }
 
-    /// <summary>Adds up roles.</summary>
+    /// <summary>The union of the permissions of these roles.</summary>
     public static AccountPermissions Of(IReadOnlyCollection<AuthRole> roles) => roles.Any(role => role.Name == AuthRole.Root)
         ? All
         : new AccountPermissions([.. roles.SelectMany(role => role.Permissions)], roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
-            isKnown: true, isRoot: false);
+            isAuthenticated: true, isRoot: false);
 
-    /// <summary>The same rights, but somebody hears which keys they are asked for: those that a request reads or writes.</summary>
-    public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> onAsked)
+    /// <summary>A copy that reports each check to <paramref name="observer"/>. So an audit log learns which keys a request reads and writes.</summary>
+    public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> observer)
     {
-        AccountPermissions telling = (AccountPermissions)MemberwiseClone();
-        telling._onAsked = onAsked;
-        return telling;
+        AccountPermissions observed = (AccountPermissions)MemberwiseClone();
+        observed._observer = observer;
+        return observed;
     }
 
-    /// <summary>True if they may read the key.</summary>
+    /// <summary>True if the caller may read the key.</summary>
     public bool MayRead(ReadOnlySpan<byte> key) => May(key, _readable);
 
-    /// <summary>True if they may read every key of the range.</summary>
+    /// <summary>True if the caller may read every key of the range.</summary>
     public bool MayRead(KeyRange range) => May(range, _readable);
 
-    /// <summary>True if they may write the key.</summary>
+    /// <summary>True if the caller may write the key.</summary>
     public bool MayWrite(ReadOnlySpan<byte> key) => May(key, _writable);
 
-    /// <summary>True if they may write every key of the range.</summary>
+    /// <summary>True if the caller may write every key of the range.</summary>
     public bool MayWrite(KeyRange range) => May(range, _writable);
 
     private bool May(ReadOnlySpan<byte> key, RangeSet allowed)
     {
-        _onAsked?.Invoke(KeyRange.Only(key.ToArray()), allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
+        _observer?.Invoke(KeyRange.Only(key.ToArray()), allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(key);
     }
 
     private bool May(KeyRange range, RangeSet allowed)
     {
-        _onAsked?.Invoke(range, allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
+        _observer?.Invoke(range, allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(range);
     }
 }

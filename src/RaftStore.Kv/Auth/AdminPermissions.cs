@@ -1,10 +1,10 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>What somebody may do with the cluster, in addition to reading and writing keys.</summary>
+/// <summary>Permissions to administer the cluster, as opposed to reading and writing keys.</summary>
 [Flags]
 public enum AdminPermissions : byte
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>No administration.</summary>
     None = 0,
 
     /// <summary>Change members, and move leadership.</summary>
@@ -13,7 +13,7 @@ public enum AdminPermissions : byte
     /// <summary>Read and change the cluster's settings, and compact the history.</summary>
     Settings = 1 << 1,
 
-    /// <summary>Read and change users, roles and tokens. Whoever may do that can give themselves every other right.</summary>
+    /// <summary>Read and change users, roles and tokens. This implies all others, because the caller can grant them to itself.</summary>
     Auth = 1 << 2,
 
     /// <summary>Download all data.</summary>

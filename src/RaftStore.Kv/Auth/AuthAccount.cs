@@ -2,13 +2,13 @@ using System.Buffers;
 
 namespace RaftStore.Kv.Auth;
 
-/// <summary>Somebody with rights: a user, or a machine with a token.</summary>
-/// <param name="Name">Its name.</param>
+/// <summary>A user, or a machine with a token.</summary>
+/// <param name="Name">Unique among users, or among tokens.</param>
 /// <param name="IsToken">True for a machine's token.</param>
 /// <param name="Number">Identifies the account for as long as it exists; another one with the same name has another number.</param>
 /// <param name="Secret">The hash of the password or the token; empty if there is none.</param>
-/// <param name="SecretRevision">The revision of <see cref="Tables.AuthView"/> that set the secret. Logins with an older password are over.</param>
-/// <param name="ExpiresMs">When a token ends, in milliseconds since 1970; 0 for never.</param>
+/// <param name="SecretRevision">The revision of <see cref="Tables.AuthView"/> that set the secret. Logins with an older password are invalid.</param>
+/// <param name="ExpiresMs">When a token expires, in milliseconds since 1970; 0 for never.</param>
 /// <param name="Roles">The names of its roles.</param>
 public sealed record AuthAccount(
     string Name, bool IsToken, long Number, string Secret, long SecretRevision, long ExpiresMs, IReadOnlyList<string> Roles) : AuthRecord(Name)
@@ -16,17 +16,17 @@ public sealed record AuthAccount(
     /// <summary>The account of the cluster itself, for what its nodes do without a caller. It may do everything.</summary>
     public const long ClusterNumber = 1;
 
-    /// <summary>The <see cref="Secret"/> of a user whose password was left empty. No password fits it.</summary>
+    /// <summary>The <see cref="Secret"/> of a user whose password was left empty. No password matches it.</summary>
     public const string LockedSecret = "!";
 
-    /// <summary>True if the secret is a bcrypt hash, which a client of etcd's API has made.</summary>
+    /// <summary>True if the secret is a bcrypt hash, computed by an etcd client.</summary>
     public bool HasBcryptHash => Secret.StartsWith("$2", StringComparison.Ordinal);
 
     internal override bool NeedsV4 => base.NeedsV4 || !Roles.All(IsPlainName) || HasBcryptHash || Secret == LockedSecret;
 
     internal override AuthKind Kind => IsToken ? AuthKind.Token : AuthKind.User;
 
-    internal static AuthAccount? Read(string name, bool isToken, ref AuthBytes source)
+    internal static AuthAccount? Read(string name, bool isToken, ref AuthCodec source)
     {
         long number = source.ReadNumber();
         string secret = source.ReadText();
@@ -44,14 +44,14 @@ public sealed record AuthAccount(
 
     private protected override void WriteRest(IBufferWriter<byte> target)
     {
-        AuthBytes.Write(target, Number);
-        AuthBytes.Write(target, Secret);
-        AuthBytes.Write(target, SecretRevision);
-        AuthBytes.Write(target, ExpiresMs);
-        AuthBytes.Write(target, Roles.Count);
+        AuthCodec.Write(target, Number);
+        AuthCodec.Write(target, Secret);
+        AuthCodec.Write(target, SecretRevision);
+        AuthCodec.Write(target, ExpiresMs);
+        AuthCodec.Write(target, Roles.Count);
         foreach (string role in Roles)
         {
-            AuthBytes.Write(target, role);
+            AuthCodec.Write(target, role);
         }
     }
 }

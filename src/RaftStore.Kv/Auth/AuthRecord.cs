@@ -3,7 +3,7 @@ using System.Buffers;
 namespace RaftStore.Kv.Auth;
 
 /// <summary>A role, a user or a token, as the cluster stores it.</summary>
-/// <param name="Name">Its name; see <see cref="IsName"/>.</param>
+/// <param name="Name">See <see cref="IsName"/>.</param>
 public abstract record AuthRecord(string Name)
 {
     /// <summary>The longest name, in UTF-16 code units.</summary>
@@ -18,39 +18,38 @@ public abstract record AuthRecord(string Name)
     /// <summary>Tells a role, a user and a token with the same name apart.</summary>
     internal abstract AuthKind Kind { get; }
 
-    /// <summary>Identifies it among all records.</summary>
+    /// <summary>The record's unique key.</summary>
     internal AuthId Id => new(Kind, Name);
 
     /// <summary>The length of the record in bytes.</summary>
     public int EncodedBytes => ToRecord().Length;
 
-    /// <summary>True if both have the same kind and name, so that one takes the other's place.</summary>
+    /// <summary>True if both records have the same kind and name, so that one replaces the other.</summary>
     public bool IsSameAs(AuthRecord other) => Id == other.Id;
 
     /// <summary>True if a build from before rules version 4 could not use it.</summary>
     internal virtual bool NeedsV4 => !IsPlainName(Name);
 
-    /// <summary>True if this can be a name.</summary>
+    /// <summary>True for 1 to <see cref="MaxNameLength"/> characters.</summary>
     public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
 
     /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4 there are no others.</summary>
     public static bool IsPlainName(string text) =>
         text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
 
-    /// <summary>Encodes it.</summary>
     internal byte[] ToRecord()
     {
         ArrayBufferWriter<byte> target = new(128);
-        AuthBytes.Write(target, (long)Kind);
-        AuthBytes.Write(target, Name);
+        AuthCodec.Write(target, (long)Kind);
+        AuthCodec.Write(target, Name);
         WriteRest(target);
         return target.WrittenSpan.ToArray();
     }
 
-    /// <summary>Decodes a record; null if it is none.</summary>
+    /// <summary>Decodes a record; null if it is invalid.</summary>
     internal static AuthRecord? Read(ReadOnlySpan<byte> record)
     {
-        AuthBytes source = new(record);
+        AuthCodec source = new(record);
         long kind = source.ReadNumber();
         string name = source.ReadText();
         AuthRecord? read = (AuthKind)kind switch
@@ -65,20 +64,17 @@ public abstract record AuthRecord(string Name)
     private protected abstract void WriteRest(IBufferWriter<byte> target);
 }
 
-/// <summary>What a record is. Logs contain these numbers, so none is ever reused.</summary>
+/// <summary>The kind of a record. Logs contain these numbers, so none is ever reused.</summary>
 internal enum AuthKind : long
 {
-    /// <summary>A role.</summary>
     Role = 1,
 
-    /// <summary>A user.</summary>
     User = 2,
 
     /// <summary>A token of a machine.</summary>
     Token = 3,
 }
 
-/// <summary>Identifies a record.</summary>
 internal readonly record struct AuthId(AuthKind Kind, string Name) : IComparable<AuthId>
 {
     /// <inheritdoc/>

@@ -1,20 +1,20 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>What somebody may do with keys.</summary>
+/// <summary>The operations that a permission allows on keys.</summary>
 [Flags]
 public enum KeyAccess : byte
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>No access.</summary>
     None = 0,
 
-    /// <summary>Read them.</summary>
+    /// <summary>Get, list and watch.</summary>
     Read = 1 << 0,
 
-    /// <summary>Write and delete them.</summary>
+    /// <summary>Put and delete.</summary>
     Write = 1 << 1,
 }
 
-/// <summary>A right to keys.</summary>
-/// <param name="Keys">Which keys.</param>
-/// <param name="Access">What is allowed.</param>
+/// <summary>A permission for a range of keys.</summary>
+/// <param name="Keys">The range.</param>
+/// <param name="Access">The allowed operations.</param>
 public readonly record struct KeyPermission(KeyRange Keys, KeyAccess Access);

@@ -7,15 +7,13 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Takes a lock, or a place in its queue.</summary>
+/// <summary>Acquires a lock, or joins its queue.</summary>
 /// <param name="Name">The lock's name.</param>
-/// <param name="Owner">What the claimant calls itself. If a claim has the same owner, and it is not empty, that claim is renewed instead, with the new time to
-/// live.</param>
+/// <param name="Owner">A name that the client chooses. If it is not empty and already has a claim, that claim is renewed with the new time to live.</param>
 /// <param name="TtlMs">How long the claim lives after each renewal of its lease, in milliseconds.</param>
-/// <param name="Ticket">Any number above 0 that no other request has. <see cref="LeaveLockCommand"/> only ends a claim if nobody has asked for it
-/// again.</param>
-/// <param name="Waits">True to join the queue if somebody else holds the lock.</param>
-/// <param name="Exists">True to renew the owner's claim, and not to make one.</param>
+/// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if no later request has asked for it.</param>
+/// <param name="Waits">True to join the queue if another owner holds the lock.</param>
+/// <param name="Exists">True to only renew the owner's claim, and never create one.</param>
 /// <remarks>The result's <see cref="KvResult.Lease"/> is the claim's lease, and its <see cref="KvResult.Version"/> is the token, or 0 while the claim waits.
 /// <code>
 ///  0  kind 12, format 1, flags (bit 0: waits, bit 1: exists), 0
@@ -112,7 +110,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
         // The queue is in the order of the leases, whatever ids clients have taken for theirs.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
-        if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesOfOne))
+        if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
         }

@@ -19,7 +19,7 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>The result for the proposer. Remaining work may change it when it ends.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has found room for everything it puts. Without this, its own deletions could make a later put fail, because each
+    /// <summary>True once a transaction has passed the quota check for all its puts. Without this, its own deletions could make a later put fail, because each
     /// leaves a tombstone with the key, which counts towards the quota.</summary>
     internal bool HasCheckedQuota { get; set; }
 
@@ -29,11 +29,11 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>Where the key of the next put probably belongs. A wrong hint costs only time.</summary>
     internal IndexNode? LikelyLeaf { get; set; }
 
-    /// <summary>What whoever asked for the entry may do.</summary>
+    /// <summary>The permissions of the entry's caller.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Says who asked for the entry.</summary>
-    internal void ActFor(long account)
+    /// <summary>Sets the entry's caller.</summary>
+    internal void SetCaller(long account)
     {
         state.Account = account;
         Permissions = state.Auth.Current.PermissionsOf(account);
@@ -46,7 +46,7 @@ internal sealed class AppliedEntry(KvState state)
         IsOpen = true;
         HasCheckedQuota = false;
         Inline = state.Rules >= RulesVersion.V3 ? InlineBudget.Default : InlineBudget.Unlimited;
-        ActFor(0);
+        SetCaller(0);
         Result = Unchanged(KvStatus.Done);
     }
 
@@ -77,14 +77,14 @@ internal sealed class AppliedEntry(KvState state)
         return result;
     }
 
-    /// <summary>Splits a long command: later calls of <see cref="Continue"/> do the rest, so that the applying thread can do other work in between. Readers see all
-    /// of the command or nothing.</summary>
+    /// <summary>Splits a long command: later calls of <see cref="Continue"/> do the rest, so that the apply thread can do other work in between. Readers see
+    /// all of the command or nothing.</summary>
     /// <param name="rest">The remaining work. It yields after each version that it changes, except the last. If it splits off work itself, that is done at its
     /// next yield.</param>
     internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
-    /// <param name="maxVersions">Maximum number of versions to change; on return, how many of them are left.</param>
+    /// <param name="maxVersions">Maximum number of versions to change; on return, how many of those are left.</param>
     /// <returns>True if no work is left.</returns>
     internal bool Continue(ref int maxVersions)
     {

@@ -4,7 +4,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Carries out another command for somebody, with the rights that they have when it is applied.</summary>
+/// <summary>Executes another command for an account, with the permissions that the account has when the entry is applied.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 19, format 1, flags 0, 0
@@ -30,14 +30,14 @@ public readonly ref struct AuthorizedCommand : ICommand<AuthorizedCommand>
 
     internal ReadOnlySpan<byte> Inner { get; }
 
-    /// <summary>Says who asks for an encoded command.</summary>
+    /// <summary>Wraps an encoded command with the account of its caller.</summary>
     public static ReadOnlyMemory<byte> Encode(long account, ReadOnlySpan<byte> command)
     {
-        byte[] acting = GC.AllocateUninitializedArray<byte>(HeaderBytes + command.Length);
-        CommandLayout.WriteStart(acting, 19);
-        BinaryPrimitives.WriteInt64LittleEndian(acting.AsSpan(4), account);
-        command.CopyTo(acting.AsSpan(HeaderBytes));
-        return acting;
+        byte[] authorized = GC.AllocateUninitializedArray<byte>(HeaderBytes + command.Length);
+        CommandLayout.WriteStart(authorized, 19);
+        BinaryPrimitives.WriteInt64LittleEndian(authorized.AsSpan(4), account);
+        command.CopyTo(authorized.AsSpan(HeaderBytes));
+        return authorized;
     }
 
     static bool ICommand<AuthorizedCommand>.MayGrow(ReadOnlySpan<byte> bytes) => bytes.Length < HeaderBytes || KvCommand.MayGrow(bytes[HeaderBytes..]);
@@ -61,7 +61,7 @@ public readonly ref struct AuthorizedCommand : ICommand<AuthorizedCommand>
 
     KvResult ICommand<AuthorizedCommand>.Apply(AppliedEntry entry)
     {
-        entry.ActFor(Account);
+        entry.SetCaller(Account);
         return CommandList.Find(Inner)!.Apply(Inner, entry);
     }
 }

@@ -3,7 +3,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the store's revision and compacts all history, so that no revision of another store can be taken for one of this store. Builds from
+/// <summary>Raises the store's revision and compacts all history, so that no revision of another store can be mistaken for one of this store. Builds from
 /// before <see cref="RulesVersion.V2"/> cannot read it.</summary>
 /// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store is further already, it only compacts.</param>
 /// <remarks>

@@ -5,22 +5,22 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes users, roles and tokens, all at once. Whoever proposes it has decided on the basis of one revision of <see cref="AuthView"/>. If
-/// there is a newer one, the condition fails, and they must decide again.</summary>
-/// <param name="Revision">That revision.</param>
-/// <param name="IsEnabled">Whether rights are checked afterwards.</param>
+/// <summary>Changes users, roles and tokens atomically. It is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>: if that has changed, the
+/// condition fails, and the proposer must retry.</summary>
+/// <param name="Revision">The expected revision.</param>
+/// <param name="IsEnabled">Whether authentication is on afterwards.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 17, format 1, flags 0, 0
 ///  4  i64  the revision
-///     i64  1 if rights are checked afterwards, else 0
+///     i64  1 if permissions are checked afterwards, else 0
 ///     i64  how many records follow; each: i64 length, and the record, see <see cref="AuthRecord"/>
 ///     i64  how many are removed; each: i64 its kind, i64 length of its name, and the name
 /// </code>
 /// </remarks>
 public sealed record AuthChange(long Revision, bool IsEnabled) : IKvCommand
 {
-    /// <summary>Records to add, or to put in the place of those with the same kind and name.</summary>
+    /// <summary>Records to add. Each replaces the one with the same kind and name.</summary>
     public IReadOnlyList<AuthRecord> Puts { get; init; } = [];
 
     /// <summary>Records to remove.</summary>
@@ -38,26 +38,26 @@ public sealed record AuthChange(long Revision, bool IsEnabled) : IKvCommand
         ArrayBufferWriter<byte> command = new(256);
         CommandLayout.WriteStart(command.GetSpan(CommandLayout.StartBytes), ChangeAuthCommand.Kind);
         command.Advance(CommandLayout.StartBytes);
-        AuthBytes.Write(command, Revision);
-        AuthBytes.Write(command, IsEnabled ? 1 : 0);
-        AuthBytes.Write(command, Puts.Count);
+        AuthCodec.Write(command, Revision);
+        AuthCodec.Write(command, IsEnabled ? 1 : 0);
+        AuthCodec.Write(command, Puts.Count);
         foreach (AuthRecord record in Puts)
         {
-            AuthBytes.Write(command, record.ToRecord());
+            AuthCodec.Write(command, record.ToRecord());
         }
 
-        AuthBytes.Write(command, Removals.Count);
+        AuthCodec.Write(command, Removals.Count);
         foreach (AuthRecord record in Removals)
         {
-            AuthBytes.Write(command, (long)record.Kind);
-            AuthBytes.Write(command, record.Name);
+            AuthCodec.Write(command, (long)record.Kind);
+            AuthCodec.Write(command, record.Name);
         }
 
         return command.WrittenMemory;
     }
 }
 
-/// <summary>Carries out an <see cref="AuthChange"/>.</summary>
+/// <summary>Executes an <see cref="AuthChange"/>.</summary>
 internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 {
     internal const byte Kind = 17;
@@ -78,13 +78,13 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     private AuthId[] Removals { get; }
 
-    /// <remarks>While disks are full, somebody must still be able to take rights away. The number of records is limited.</remarks>
+    /// <remarks>An operator must be able to revoke permissions while disks are full. The number of records is limited.</remarks>
     static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static string? ICommand<ChangeAuthCommand>.Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)
     {
         command = default;
-        AuthBytes source = new(bytes[CommandLayout.StartBytes..]);
+        AuthCodec source = new(bytes[CommandLayout.StartBytes..]);
         long revision = source.ReadNumber();
         long isEnabled = source.ReadNumber();
         AuthRecord?[] puts = new AuthRecord?[source.ReadCount()];
@@ -119,7 +119,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
         if (entry.State.Rules >= RulesVersion.V4 && entry.State.Auth.Current.IsEnabled && !IsEnabled)
         {
-            // As in etcd, a login does not outlive the time in which anybody could change its user.
+            // As in etcd, turning authentication off ends all logins, because anyone can then change their users.
             entry.State.Tables.Get<LoginTable>().Clear();
         }
 

@@ -6,10 +6,10 @@ namespace RaftStore.Kv.Commands;
 /// <summary>A kind of command, for code that does not know which one it handles.</summary>
 internal abstract class CommandKind
 {
-    /// <summary>The first byte of its commands.</summary>
+    /// <summary>The first byte of every command of this kind.</summary>
     internal abstract byte Number { get; }
 
-    /// <summary>Its name for operators, such as <c>Put</c>.</summary>
+    /// <summary>The name that operators see, such as <c>Put</c>.</summary>
     internal abstract string Name { get; }
 
     /// <inheritdoc cref="ICommand{TSelf}.MayGrow"/>
@@ -27,13 +27,13 @@ internal abstract class CommandKind
     /// <inheritdoc cref="ICommand{TSelf}.Layer"/>
     internal abstract int Layer { get; }
 
-    /// <summary>Whether somebody may ask for a command that has passed <see cref="Check"/>; see <see cref="ICommand{TSelf}.IsAllowed"/>.</summary>
+    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>; see <see cref="ICommand<see cref="TSelf"/>.IsAllowed"/>.</summary>
     internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state);
 
-    /// <summary>Returns what is wrong with a command, or null.</summary>
+    /// <summary>Validates a command. Returns the error, or null.</summary>
     internal abstract string? Check(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Applies a command that has passed <see cref="Check"/>, if whoever asked for it may do that. This is the only place where an entry's rights
+    /// <summary>Applies a command that has passed <see cref="Check"/>, if its caller has the permission. This is the only place where an entry's permissions
     /// are checked.</summary>
     /// <returns>The result for the proposer.</returns>
     internal abstract KvResult Apply(ReadOnlySpan<byte> bytes, AppliedEntry entry);

@@ -38,7 +38,7 @@ internal static class CommandLayout
     }
 
     /// <summary>Checks the layout of a command that consists of this many numbers.</summary>
-    /// <returns>What is wrong, or null.</returns>
+    /// <returns>The error, or null.</returns>
     internal static string? CheckNumbers(ReadOnlySpan<byte> bytes, int count, byte knownFlags = 0) =>
         bytes.Length == NumbersAt + (sizeof(long) * count) && (bytes[2] & ~knownFlags) == 0 && bytes[3] == 0
         && BinaryPrimitives.ReadUInt32LittleEndian(bytes[NumberCountAt..]) == count
@@ -46,7 +46,8 @@ internal static class CommandLayout
             : FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} are not a command of kind {bytes[0]}");
 
     /// <summary>Reads a number of a command that has passed <see cref="CheckNumbers"/>.</summary>
-    internal static long NumberAt(ReadOnlySpan<byte> bytes, int place) => BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (sizeof(long) * place))..]);
+    internal static long NumberAt(ReadOnlySpan<byte> bytes, int position) =>
+        BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (sizeof(long) * position))..]);
 
     internal static void WriteStart(Span<byte> target, byte kind, byte flags = 0)
     {
@@ -76,7 +77,7 @@ internal static class CommandLayout
     /// <param name="headerBytes">Number of bytes before the key.</param>
     /// <param name="knownFlags">The flags that this kind can have.</param>
     /// <param name="keyBytes">The claimed length of the key, not checked yet.</param>
-    /// <returns>What is wrong, or null.</returns>
+    /// <returns>The error, or null.</returns>
     internal static string? ReadKeyWrite(ReadOnlySpan<byte> bytes, int headerBytes, byte knownFlags, out long keyBytes, out KvCondition condition)
     {
         keyBytes = 0;

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Every kind of command that this version knows.</summary>
 internal static class CommandList
 {
-    private static readonly CommandKind?[] ByNumber = Place(
+    private static readonly CommandKind?[] ByNumber = IndexByNumber(
     [
         new CommandKind<PutCommand>(),
         new CommandKind<DeleteCommand>(),
@@ -30,7 +30,7 @@ internal static class CommandList
         new CommandKind<BumpRevisionCommand>(),
     ]);
 
-    /// <summary>Returns what is wrong with a command, or null.</summary>
+    /// <summary>Validates a command. Returns the error, or null.</summary>
     internal static string? Check(ReadOnlySpan<byte> command)
     {
         if (command.Length < CommandLayout.StartBytes)
@@ -51,15 +51,15 @@ internal static class CommandList
     /// <summary>The kind of a command; null if this version does not know it, and for an empty command.</summary>
     internal static CommandKind? Find(ReadOnlySpan<byte> command) => !command.IsEmpty && command[0] < ByNumber.Length ? ByNumber[command[0]] : null;
 
-    private static CommandKind?[] Place(CommandKind[] kinds)
+    private static CommandKind?[] IndexByNumber(CommandKind[] kinds)
     {
-        CommandKind?[] places = new CommandKind?[kinds.Max(kind => kind.Number) + 1];
+        CommandKind?[] byNumber = new CommandKind?[kinds.Max(kind => kind.Number) + 1];
         foreach (CommandKind kind in kinds)
         {
-            KvInvariant.Check(kind.Number > 0 && places[kind.Number] is null, "two command kinds have the same number, or one has no number");
-            places[kind.Number] = kind;
+            KvInvariant.Check(kind.Number > 0 && byNumber[kind.Number] is null, "two command kinds have the same number, or one has no number");
+            byNumber[kind.Number] = kind;
         }
 
-        return places;
+        return byNumber;
     }
 }

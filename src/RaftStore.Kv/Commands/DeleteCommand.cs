@@ -19,7 +19,7 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
 
     private const int HeaderBytes = 16;
 
-    /// <summary>Makes a delete.</summary>
+    /// <summary>Creates a delete.</summary>
     /// <param name="key">The key.</param>
     /// <param name="condition">The condition for the delete.</param>
     /// <param name="wantsPrevious">True if the result should contain the previous item.</param>
@@ -40,10 +40,8 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
     /// <inheritdoc/>
     public int ValueBytes => 0;
 
-    /// <summary>The key.</summary>
     internal ReadOnlySpan<byte> Key { get; }
 
-    /// <summary>The condition for the delete.</summary>
     internal KvCondition Condition { get; }
 
     /// <summary>True if the result should contain the previous item.</summary>

@@ -66,7 +66,6 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     /// <summary>True if the result should contain the previous items.</summary>
     internal bool WantsPrevious { get; }
 
-    /// <summary>The range.</summary>
     internal KeyRange Range => HasEnd ? KeyRange.Between(Start.ToArray(), End.ToArray()) : KeyRange.From(Start.ToArray());
 
     /// <summary>Encodes the command.</summary>

@@ -5,17 +5,16 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Ends the leases whose time is over, and deletes their keys in one revision. It also forgets old results. Only the leader's own job proposes
-/// it.</summary>
-/// <param name="Term">The leader's term. The first such command of a term ends nothing: it extends all leases, because nobody could renew while there
-/// was no leader. So an earlier leader, back after a pause, can end nothing either.</param>
-/// <param name="Work">After this many leases and keys it ends no further lease; from 1 to <see cref="MaxWork"/>.</param>
+/// <summary>Revokes expired leases and deletes their keys in one revision. It also forgets old results. Only the leader proposes it.</summary>
+/// <param name="Term">The leader's term. The first such command of a term only extends all leases, because no client could renew without a leader. So an old
+/// leader that returns from a pause expires nothing either.</param>
+/// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 11, format 1, flags 0, 0
 ///  4  u32  how many numbers follow
 ///  8  i64  the term
-/// 16  i64  the work; left out if it is the most
+/// 16  i64  the work; omitted if it is the maximum
 /// </code>
 /// </remarks>
 public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork) : ICommand<ExpireLeasesCommand>, IKvCommand
@@ -69,7 +68,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         }
         else if (state.Leases.Count > 0)
         {
-            state.Leases.ExtendAll(new LeaderSpan(Term, state.ClusterTimeMs, KeepsTimeLeft: state.Rules >= RulesVersion.V4));
+            state.Leases.ExtendAll(new LeaseExtension(Term, state.ClusterTimeMs, KeepsTimeLeft: state.Rules >= RulesVersion.V4));
         }
 
         return entry.Unchanged(KvStatus.Done);
@@ -80,7 +79,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     {
         KvState state = entry.State;
         int done = 0;
-        while (done < work && state.Leases.TryFindEnded(state.ClusterTimeMs, out KvLease? ended))
+        while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
             // A step that only corrects the order must not count: a node that has loaded a snapshot has nothing to correct.
             if (ended is not null)

@@ -6,7 +6,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Carries out another command, but only if somebody still holds a lock with this token. So a holder that was paused, and lost the lock without
+/// <summary>Executes another command, but only if a lock is still held with this fencing token. So a holder that was paused, and lost the lock without
 /// noticing, cannot write any more.</summary>
 /// <remarks>
 /// <code>

@@ -5,7 +5,7 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Creates a lease.</summary>
-/// <param name="Id">The lease's id; 0 if the store is to choose one.</param>
+/// <param name="Id">The lease's id; 0 to let the store choose one.</param>
 /// <param name="TtlMs">Its time to live in milliseconds; see <see cref="KvLease.IsTtl"/>.</param>
 /// <param name="IsSession">See <see cref="KvLease.IsSession"/>.</param>
 /// <remarks>
@@ -68,7 +68,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        return state.HasCapacityFor(LeasesView.StoredBytesOfOne)
+        return state.HasCapacityFor(LeasesView.StoredBytesEach)
             ? entry.Unchanged(KvStatus.Done) with { Lease = Grant(state, Id, TtlMs, isSingleKey: false, IsSession) }
             : entry.Unchanged(KvStatus.QuotaReached);
     }

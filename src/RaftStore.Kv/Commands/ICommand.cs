@@ -20,27 +20,26 @@ internal interface ICommand<TSelf>
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;
 
-    /// <summary>How many commands it may be around: 0 if it contains none. A command can only contain those of a lower layer.</summary>
+    /// <summary>The nesting layer: 0 if the command wraps no other. A command can only wrap one of a lower layer.</summary>
     static virtual int Layer => 0;
 
-    /// <summary>True if clients may ask for it. False for one that only the leader itself proposes, or that only occurs in a transaction.</summary>
+    /// <summary>True if clients may send the command. False if only the leader proposes it, or if it only occurs in a transaction.</summary>
     static virtual bool IsRequest => true;
 
-    /// <summary>Decodes a command of known kind and format. Every other byte must be valid and accounted for. Lengths are not checked against the limits in
-    /// force here.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <summary>Decodes a command of known kind and format. Every other byte must be valid and accounted for. Lengths are not checked against the active limits
+    /// here.</summary>
+    /// <returns>The error, or null.</returns>
     static abstract string? Read(ReadOnlySpan<byte> bytes, out TSelf command);
 
-    /// <summary>What <see cref="Read"/> returns, for a command that can tell that more cheaply.</summary>
+    /// <summary>Returns the same as <see cref="Read"/>. A command overrides it if it can check more cheaply.</summary>
     static virtual string? Check(ReadOnlySpan<byte> bytes) => TSelf.Read(bytes, out _);
 
-    /// <summary>Whether somebody may ask for the command. Everything that its result reveals counts, and also what it would do in the cases that do not
-    /// occur.</summary>
-    /// <param name="permissions">What they may do. Only called if something is forbidden for them.</param>
+    /// <summary>Whether a caller may send the command. Everything that the result reveals counts, and so do branches that are not taken.</summary>
+    /// <param name="permissions">The caller's permissions. The method is not called if they are unrestricted.</param>
     /// <param name="state">The state that it would change. Null before it is in the log: then a command that depends on the state is allowed.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 
-    /// <summary>Carries out the command, or refuses it before anything has changed.</summary>
+    /// <summary>Executes the command, or refuses it before anything has changed.</summary>
     /// <remarks>A command that touches many keys leaves them to <see cref="AppliedEntry.ContinueWith"/>.</remarks>
     /// <returns>The result for the proposer.</returns>
     KvResult Apply(AppliedEntry entry);

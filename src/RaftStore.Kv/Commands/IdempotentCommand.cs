@@ -7,8 +7,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Carries out another command, unless the same account has sent one with this key in the last <see cref="RememberedMs"/>: then its result is
-/// returned again. So a client can safely repeat a write whose outcome it does not know.</summary>
+/// <summary>Executes another command, unless the same account has sent one with this key in the last <see cref="RememberedMs"/>: then its result is returned
+/// again. So a client can safely repeat a write whose outcome it does not know.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 16, format 1, flags (1: a sequence number follows the key), 0
@@ -26,7 +26,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     /// <summary>How long a result is remembered, in milliseconds of cluster time.</summary>
     public const long RememberedMs = 10 * 60 * 1000;
 
-    /// <summary>The longest result that is remembered, in bytes. Of a longer one, only that the command was carried out.</summary>
+    /// <summary>The longest result that is remembered, in bytes. For a longer one, the store remembers only that the command was executed.</summary>
     internal const int MaxResultBytes = 16 << 10;
 
     private const int HeaderBytes = 5;
@@ -50,26 +50,27 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 
     internal ReadOnlySpan<byte> Inner { get; }
 
-    /// <summary>True if this can be a key.</summary>
+    /// <summary>True for 1 to <see cref="MaxKeyLength"/> visible ASCII characters.</summary>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
-    /// <summary>Gives a key to an encoded command.</summary>
+    /// <summary>Wraps an encoded command with an idempotency key.</summary>
     /// <param name="acknowledged">For a key of a session: the client has the results up to this sequence number, which is below the key's. 0 for none.</param>
     public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
     {
-        byte[] once = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
-        CommandLayout.WriteStart(once, 16);
-        once[4] = (byte)key.Length;
+        byte[] idempotent = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
+        CommandLayout.WriteStart(idempotent, 16);
+        idempotent[4] = (byte)key.Length;
         if (acknowledged > 0)
         {
-            once[2] = AcknowledgesFlag;
-            BinaryPrimitives.WriteInt64LittleEndian(once.AsSpan(HeaderBytes + key.Length), acknowledged);
+            idempotent[2] = AcknowledgesFlag;
+            BinaryPrimitives.WriteInt64LittleEndian(idempotent.AsSpan(HeaderBytes + key.Length), acknowledged);
         }
 
-        return once;
+        return idempotent;
     }
 
-    static bool ICommand<IdempotentCommand>.MayGrow(ReadOnlySpan<byte> bytes) => !TryRead(bytes, out IdempotentCommand command) || KvCommand.MayGrow(command.Inner);
+    static bool ICommand<IdempotentCommand>.MayGrow(ReadOnlySpan<byte> bytes) =>
+        !TryRead(bytes, out IdempotentCommand command) || KvCommand.MayGrow(command.Inner);
 
     static bool ICommand<IdempotentCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) =>
         TryRead(bytes, out IdempotentCommand command) && KvCommand.MayBeExpensive(command.Inner);
@@ -85,7 +86,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     {
         KvState state = entry.State;
 
-        // The same request of somebody else is another one: its result is not for them.
+        // The account is part of the digest, so that one account never gets another's result.
         UInt128 digest = unchecked(Hash128.Of(Inner) + (ulong)state.Account);
         long forgottenMs = state.ClusterTimeMs - RememberedMs;
         state.Results.ForgetUpTo(forgottenMs);
@@ -115,11 +116,11 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
             return entry.Unchanged(KvStatus.TooManyKeys);
         }
 
-        entry.ContinueWith(CarryOut(entry, key, digest, Inner.ToArray()));
+        entry.ContinueWith(Execute(entry, key, digest, Inner.ToArray()));
         return entry.Result;
     }
 
-    /// <summary>Renews the key's session. False if it has ended, is somebody else's, or has settled the key.</summary>
+    /// <summary>Renews the key's session. False if the session has ended, belongs to another account, or has settled the key.</summary>
     private static bool IsOpen(KvState state, AccountPermissions permissions, long account, SessionKey key, long acknowledged)
     {
         if (state.Leases.Find(key.Session) is not { IsSingleKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
@@ -136,11 +137,11 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         return key.Sequence > state.Leases.Find(key.Session)!.SettledUpTo;
     }
 
-    private static IEnumerator CarryOut(AppliedEntry entry, IdempotencyKey key, UInt128 digest, byte[] command)
+    private static IEnumerator Execute(AppliedEntry entry, IdempotencyKey key, UInt128 digest, byte[] command)
     {
         entry.Result = CommandList.Find(command)!.Apply(command, entry);
 
-        // The command leaves the rest of its work to this pause.
+        // Any remaining work of the inner command runs at this yield.
         yield return null;
         if (entry.Result.Status is not (KvStatus.QuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated))
         {

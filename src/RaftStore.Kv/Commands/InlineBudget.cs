@@ -2,13 +2,13 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>How much of its ranges one result may hold itself. Every node computes the result, and it may be forwarded or remembered. So a larger range is only
-/// named (<see cref="KvResult.Deferred"/>), and the node that responds reads it from its own history.</summary>
+/// <summary>How much of its ranges one result may hold itself. Every node computes the result, and it may be forwarded or remembered. So for a larger range it
+/// holds only the query (<see cref="KvResult.Deferred"/>), and the node that responds reads it from its own history.</summary>
 /// <param name="Keys">How many live keys may be looked at.</param>
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
 internal record struct InlineBudget(long Keys, long Bytes)
 {
-    /// <summary>A fraction of a millisecond, and so little that a response may hold it while it waits for its turn.</summary>
+    /// <summary>Costs a fraction of a millisecond, and is small enough for a queued response to hold.</summary>
     internal static readonly InlineBudget Default = new(1000, 64 << 10);
 
     /// <summary>Before rules version 3, which refuse what is too large.</summary>

@@ -10,8 +10,8 @@ public static class KvCommand
     /// <summary>True if a key can have this many bytes. The cluster's settings may allow less.</summary>
     public static bool IsKeyLength(int bytes) => bytes is > 0 and <= HardLimits.MaxKeyBytes;
 
-    /// <summary>Returns what is wrong with a command.</summary>
-    /// <returns>Null if <see cref="Store.KvStore.Apply"/> can carry it out.</returns>
+    /// <summary>Validates a command.</summary>
+    /// <returns>Null if <see cref="Store.KvStore.Apply"/> can execute it.</returns>
     public static string? Check(ReadOnlySpan<byte> command) => CommandList.Check(command);
 
     /// <summary>Returns why a command from another node must not be proposed: it is broken, and once committed would stop every node, or a client cannot ask
@@ -28,9 +28,9 @@ public static class KvCommand
         || (CommandLayout.TryRead(command, out ChangeAuthCommand auth) && auth.NeedsV4)
             ? RulesVersion.V4 : RulesVersion.V1;
 
-    /// <summary>Whether somebody may ask for a command that has passed <see cref="Check"/>, as far as can be told without the state that it will
-    /// meet.</summary>
-    public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) => CommandList.Find(command)!.IsAllowed(command, permissions, state: null);
+    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>. It skips the checks that depend on the state.</summary>
+    public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>
+        CommandList.Find(command)!.IsAllowed(command, permissions, state: null);
 
     /// <summary>One line for operators, such as <c>Put jobs/7</c>: the command's kind and its first keys, percent-encoded. Never a value.</summary>
     public static string Describe(ReadOnlySpan<byte> command)
@@ -40,8 +40,8 @@ public static class KvCommand
             return command.IsEmpty ? "NoOp" : $"Unknown: {error}";
         }
 
-        command = CommandLayout.TryRead(command, out AuthorizedCommand acting) ? acting.Inner : command;
-        command = CommandLayout.TryRead(command, out IdempotentCommand once) ? once.Inner : command;
+        command = CommandLayout.TryRead(command, out AuthorizedCommand authorized) ? authorized.Inner : command;
+        command = CommandLayout.TryRead(command, out IdempotentCommand idempotent) ? idempotent.Inner : command;
         command = CommandLayout.TryRead(command, out FencedCommand fenced) ? fenced.Inner : command;
         List<KeyRange> ranges = [];
         IsAllowed(command, AccountPermissions.All.WithObserver((range, _) => ranges.Add(range)));

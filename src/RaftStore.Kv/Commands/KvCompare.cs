@@ -12,32 +12,32 @@ public enum KvCompareTarget : byte
     /// <summary>The revision that created the key.</summary>
     CreateRevision = 1,
 
-    /// <summary>The revision of its last change.</summary>
+    /// <summary>The revision of the key's last change.</summary>
     ModRevision = 2,
 
-    /// <summary>Its value, in byte order. For a key that does not exist, no such comparison holds.</summary>
+    /// <summary>The key's value, in byte order. No such comparison holds for a missing key.</summary>
     Value = 3,
 
-    /// <summary>The lease that it is attached to; 0 for none.</summary>
+    /// <summary>The id of the key's lease; 0 for none.</summary>
     Lease = 4,
 
     /// <summary>1 if the key exists, else 0.</summary>
     Exists = 5,
 }
 
-/// <summary>How a comparison compares.</summary>
+/// <summary>The operator of a comparison.</summary>
 public enum KvCompareOperator : byte
 {
     /// <summary>Equal to the operand.</summary>
     Equal = 0,
 
-    /// <summary>Not equal to it.</summary>
+    /// <summary>Not equal to the operand.</summary>
     NotEqual = 1,
 
-    /// <summary>Less than it.</summary>
+    /// <summary>Less than the operand.</summary>
     Less = 2,
 
-    /// <summary>Greater than it.</summary>
+    /// <summary>Greater than the operand.</summary>
     Greater = 3,
 }
 
@@ -77,7 +77,6 @@ public readonly record struct KvCompare(
     public static KvCompare OfValue(ReadOnlyMemory<byte> key, KvCompareOperator how, ReadOnlyMemory<byte> value)
         => new(key, null, KvCompareTarget.Value, how, 0, value);
 
-    /// <summary>The length of its encoding.</summary>
     internal int EncodedBytes => HeaderBytes + Key.Length + (Range?.End?.Length ?? 0) + Value.Length;
 
     /// <summary>Encodes the comparison at the start of a span.</summary>

@@ -4,17 +4,17 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Ends a claim that a request no longer needs, unless a later request needs it.</summary>
+/// <summary>Cancels a request's claim on a lock, unless a later request has asked for the same claim.</summary>
 /// <param name="Lease">The claim's lease.</param>
 /// <param name="Ticket">The request's ticket; see <see cref="AcquireLockCommand"/>.</param>
-/// <param name="Releases">True to end the claim even if it holds the lock by now: nobody knows of it.</param>
-/// <remarks>If the claim goes on because it holds the lock, the result's <see cref="KvResult.Version"/> is its token.
+/// <param name="Releases">True to end the claim even if it has acquired the lock meanwhile, because no client has its token.</param>
+/// <remarks>If the claim continues because it holds the lock, the result's <see cref="KvResult.Version"/> is its token.
 /// <code>
 ///  0  kind 13, format 1, flags 0, 0
 ///  4  u32  how many numbers follow
 ///  8  i64  the lease
 /// 16  i64  the ticket
-/// 24  i64  1 to give the lock back, else 0
+/// 24  i64  1 to release the lock, else 0
 /// </code>
 /// </remarks>
 public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Releases) : ICommand<LeaveLockCommand>, IKvCommand

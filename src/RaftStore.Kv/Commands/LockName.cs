@@ -5,7 +5,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>What the commands about locks share.</summary>
+/// <summary>Helpers that the lock commands share.</summary>
 internal static class LockName
 {
     /// <summary>Reads the name that follows a command's header; its length is at offset 4.</summary>

@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Remembers a login. A node proposes it for the cluster, after it has checked the password.</summary>
 /// <param name="Login">The login.</param>
-/// <param name="NowMs">The time, in milliseconds since 1970. Logins that are over by then are forgotten.</param>
+/// <param name="NowMs">The time, in milliseconds since 1970. Logins that have expired by then are forgotten.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 18, format 1, flags 0, 0
@@ -28,7 +28,7 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
     /// <inheritdoc/>
     public int ValueBytes => 0;
 
-    /// <summary>Moves the end of a login, unless something else has ended it.</summary>
+    /// <summary>Extends a login, if it still exists.</summary>
     public static LoginCommand Extend(Login login) => new(login, NowMs: 0);
 
     /// <inheritdoc/>
@@ -51,12 +51,12 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
         return login.IsValid && command.NowMs >= 0 ? null : "a login has numbers that no login can have";
     }
 
-    /// <remarks>Only the cluster itself, which is not asked.</remarks>
+    /// <remarks>Only the cluster's own account may send it, and that account skips this check.</remarks>
     bool ICommand<LoginCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => false;
 
     KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)
     {
-        // Somebody must get in to make room, so a full store takes logins. Their number is limited.
+        // A full store accepts logins, so that an operator can free space. Their number is limited.
         LoginTable logins = entry.State.Tables.Get<LoginTable>();
         if (NowMs > 0 || entry.State.Rules < RulesVersion.V4 || logins.Contains(Login.Hash))
         {

@@ -34,7 +34,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     private const byte KeepsValueFlag = 8;
 
-    /// <summary>Makes a put.</summary>
+    /// <summary>Creates a put.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">Its new value.</param>
     /// <param name="condition">The condition for the put.</param>
@@ -60,32 +60,28 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     public int ValueBytes => Value.Length;
 
     /// <summary>What the put adds to the store's size.</summary>
-    internal int StoredBytes(VersionedKey was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesOfOne : 0);
+    internal int StoredBytes(VersionedKey was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
 
-    /// <summary>By how much the put raises <see cref="KvState.LiveBytes"/> since rules version 3, about. A key on a lease is also in that lease.</summary>
+    /// <summary>About how much the put raises <see cref="KvState.LiveBytes"/> since rules version 3. A lease holds a second copy of each of its keys.</summary>
     internal int GrowthBytes(VersionedKey was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
         + (Lease.Kind is PutLeaseKind.New or PutLeaseKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
 
     /// <summary>The key's value after the put.</summary>
     internal ReadOnlySpan<byte> ValueFor(VersionedKey was) => KeepsValue && was.Live is { } live ? live.Value : Value;
 
-    /// <summary>Whether the key can be put like this.</summary>
+    /// <summary>Checks the put against the key's current version.</summary>
     /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>
     internal KvStatus Check(KvState state, VersionedKey was) => KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(state, was);
 
-    /// <summary>The key.</summary>
     internal ReadOnlySpan<byte> Key { get; }
 
-    /// <summary>Its new value.</summary>
     internal ReadOnlySpan<byte> Value { get; }
 
-    /// <summary>The condition for the put.</summary>
     internal KvCondition Condition { get; }
 
     /// <summary>True if the result should contain the previous item.</summary>
     internal bool WantsPrevious { get; }
 
-    /// <summary>The key's lease.</summary>
     internal PutLease Lease { get; }
 
     /// <summary>True if the key, which must exist, keeps its value. <see cref="Value"/> is empty then.</summary>

@@ -11,7 +11,7 @@ public readonly ref struct PutInPlace : IKvCommand
     private readonly bool _wantsPrevious;
     private readonly PutLease _lease;
 
-    /// <summary>Makes a put.</summary>
+    /// <summary>Creates a put.</summary>
     /// <param name="command">A buffer with free space of <see cref="PutCommand.PrefixBytes"/>, followed by the value. It belongs to the command until that is
     /// applied or refused.</param>
     /// <param name="key">The key.</param>

@@ -11,7 +11,7 @@ public readonly record struct PutLease
     /// <summary>The key has no lease. If it had one, it is detached from it.</summary>
     public static readonly PutLease None;
 
-    /// <summary>The key keeps its lease, if it has one. It must exist.</summary>
+    /// <summary>The key's current lease.</summary>
     public static readonly PutLease Kept = new(PutLeaseKind.Kept, 0);
 
     private PutLease(PutLeaseKind kind, long number)
@@ -20,16 +20,13 @@ public readonly record struct PutLease
         Number = number;
     }
 
-    /// <summary>Which of them it is.</summary>
     internal PutLeaseKind Kind { get; }
 
-    /// <summary>The lease's id, or the time to live of a new one, as the command contains it.</summary>
+    /// <summary>The lease's id, or the time to live of a new lease in milliseconds.</summary>
     internal long Number { get; }
 
-    /// <summary>True for a new lease.</summary>
     internal bool IsNew => Kind == PutLeaseKind.New;
 
-    /// <summary>What it takes in a command.</summary>
     internal int EncodedBytes => Kind == PutLeaseKind.None ? 0 : sizeof(long);
 
     /// <summary>True if a command may contain it.</summary>
@@ -52,7 +49,8 @@ public readonly record struct PutLease
     /// <summary>True if the key moves to an existing lease.</summary>
     internal bool IsMove(VersionedKey was) => Kind == PutLeaseKind.Existing && was.Live?.Stamp.Lease != Number;
 
-    /// <summary>Whether somebody may give a key this lease: only if they may renew it, because the new key would keep others from that.</summary>
+    /// <summary>Whether the caller may attach a key to this lease. It must be allowed to renew the lease, because the new key could stop others from doing
+    /// so.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != PutLeaseKind.Existing || state.MayControlLease(Number, permissions);
 
@@ -73,7 +71,7 @@ public readonly record struct PutLease
         };
     }
 
-    /// <summary>How many leases more the account has after the put. A key that is put again takes its new lease in place of the old one.</summary>
+    /// <summary>How many leases the put adds to the account: 0 or 1. A key's new single-key lease replaces its old one.</summary>
     /// <param name="leases">All leases.</param>
     /// <param name="account">Who puts the key.</param>
     /// <param name="was">The key before.</param>
@@ -96,10 +94,10 @@ internal enum PutLeaseKind
     /// <summary>None.</summary>
     None = 0,
 
-    /// <summary>An existing one.</summary>
+    /// <summary>An existing lease.</summary>
     Existing = 1,
 
-    /// <summary>A new one for this key alone.</summary>
+    /// <summary>A new lease for this key alone.</summary>
     New = 2,
 
     /// <summary>The one that it has.</summary>

@@ -16,7 +16,6 @@ internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
 
     static bool ICommand<ReadRangeCommand>.IsRequest => false;
 
-    /// <summary>What to read.</summary>
     internal RangeQuery Query { get; }
 
     static bool ICommand<ReadRangeCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;

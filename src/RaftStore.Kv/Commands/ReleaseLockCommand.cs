@@ -6,7 +6,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Gives a lock to the next in its queue, and deletes the keys of the holder's lease.</summary>
+/// <summary>Releases a lock to the next claim in its queue, and deletes the keys of the holder's lease.</summary>
 /// <param name="Name">The lock's name.</param>
 /// <param name="Token">The holder's token.</param>
 /// <remarks>

@@ -61,7 +61,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     }
 
     /// <summary>Removes a lease, deletes its keys in byte order, and gives its lock to the next claim. It pauses after each key.</summary>
-    /// <param name="hasExpired">True if it ended by itself. Watches say so.</param>
+    /// <param name="hasExpired">True if the lease expired. Watch events report that.</param>
     internal static IEnumerator End(AppliedEntry entry, KvLease lease, bool hasExpired)
     {
         KvState state = entry.State;

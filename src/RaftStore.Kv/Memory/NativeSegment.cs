@@ -35,10 +35,10 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 
     ~NativeSegment() => Free();
 
-    /// <summary>Its size in bytes; 0 once it is disposed.</summary>
+    /// <summary>The block's size in bytes; 0 once it is disposed.</summary>
     internal int Length { get; private set; }
 
-    /// <summary>Its bytes. The span must not be used after <see cref="Dispose"/>.</summary>
+    /// <summary>The block's memory. The span must not be used after <see cref="Dispose"/>.</summary>
     internal Span<byte> Bytes => new(_start, Length);
 
     /// <summary>Asks an x86 processor to load three cache lines. This is only a hint, which cannot fault.</summary>

@@ -2,7 +2,7 @@ namespace RaftStore.Kv.Mvcc;
 
 /// <summary>The addresses of the versions in history, in the order of their changes. An event keeps its position for as long as the log has it. Not
 /// thread-safe.</summary>
-/// <remarks>It grows in chunks, because doubling an array of millions of events would stop the applying thread.</remarks>
+/// <remarks>It grows in chunks, because doubling an array of millions of events would stop the apply thread.</remarks>
 internal sealed class EventLog
 {
     private const int ChunkEvents = 1024;
@@ -15,7 +15,7 @@ internal sealed class EventLog
     /// <summary>The position of the next event.</summary>
     internal long End { get; private set; }
 
-    /// <summary>What it takes in memory, in bytes.</summary>
+    /// <summary>The memory of the chunks, in bytes.</summary>
     internal long MemoryBytes => (long)_chunks.Count * ChunkEvents * sizeof(long);
 
     /// <summary>The event at a position from <see cref="Start"/> to before <see cref="End"/>.</summary>

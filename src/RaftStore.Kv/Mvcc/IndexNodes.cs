@@ -3,16 +3,16 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Where a version stands among those of its key.</summary>
+/// <summary>Whether a version is its key's newest.</summary>
 internal enum SlotState
 {
-    /// <summary>It is the newest, and a tombstone.</summary>
+    /// <summary>The newest version is a tombstone.</summary>
     Deleted,
 
-    /// <summary>It is the newest, and the key exists.</summary>
+    /// <summary>The newest version of a key that exists.</summary>
     Live,
 
-    /// <summary>A newer one follows.</summary>
+    /// <summary>A newer version follows.</summary>
     Superseded,
 }
 
@@ -42,22 +42,22 @@ internal abstract class IndexNode
 
     internal InnerNode? Parent { get; set; }
 
-    /// <summary>One for each slot or separator.</summary>
+    /// <summary>The abbreviated key of each slot or separator.</summary>
     internal ref KeyHeads Heads => ref _heads;
 
-    /// <summary>The number of its slots or children.</summary>
+    /// <summary>The number of slots or children.</summary>
     internal abstract int Count { get; }
 
-    /// <summary>The number of slots below it.</summary>
+    /// <summary>The number of slots in this subtree.</summary>
     internal long Versions { get; set; }
 
-    /// <summary>How many of them are live.</summary>
+    /// <summary>The number of live slots in this subtree.</summary>
     internal long LiveKeys { get; set; }
 
-    /// <summary>No slot below it was added or superseded after this revision.</summary>
+    /// <summary>No slot in this subtree was added or superseded after this revision.</summary>
     internal long LastRevision { get; set; }
 
-    /// <summary>The first or the last leaf below it.</summary>
+    /// <summary>The first or the last leaf of this subtree.</summary>
     internal LeafNode Edge(bool isFirst) => this is InnerNode inner ? inner.Children[isFirst ? 0 : ^1].Edge(isFirst) : (LeafNode)this;
 
     /// <summary>True if every version below it had ended as of a change, so that a reader can skip it.</summary>
@@ -130,7 +130,7 @@ internal sealed class InnerNode : IndexNode
 
     internal List<IndexNode> Children { get; } = [];
 
-    /// <summary>Usually the shortest prefix of a key that will do. A whole key and a change only between two versions of that key.</summary>
+    /// <summary>Usually the shortest prefix that separates two keys. Between two versions of one key, the whole key and a change id.</summary>
     internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
 
     internal override void PrefetchParts()

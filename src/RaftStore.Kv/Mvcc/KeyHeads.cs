@@ -12,10 +12,10 @@ internal struct KeyHeads()
     private int _count;
     private HeadArray _heads;
 
-    /// <summary>True if all heads begin with the same two bytes, which had better be in the prefix.</summary>
+    /// <summary>True if all heads begin with the same two bytes, which then belong in the prefix.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
 
-    /// <summary>The entries that can only be told from a key by comparing it. All before them are smaller, and all after them larger.</summary>
+    /// <summary>The entries that need a full comparison with the key. All before them are smaller, and all after them larger.</summary>
     internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))
@@ -34,7 +34,7 @@ internal struct KeyHeads()
     /// <summary>False if an entry certainly has another key.</summary>
     internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
 
-    /// <summary>Forgets all entries, to be given those from one key to another.</summary>
+    /// <summary>Clears the entries, and sets the prefix for keys from <paramref name="first"/> to <paramref name="last"/>.</summary>
     internal void Reset(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         ReadOnlySpan<byte> prefix = first[..first.CommonPrefixLength(last)];

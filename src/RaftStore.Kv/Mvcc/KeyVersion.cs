@@ -36,8 +36,8 @@ internal readonly record struct VersionStamp(long CreateRevision, long ModRevisi
     internal bool IsTombstone => Version == 0;
 }
 
-/// <summary>A version of a key, or the tombstone that marks its deletion, as a record in the arena. Valid until memory is next reclaimed: for the applying
-/// thread during one entry, for a reader while it holds the read lock.</summary>
+/// <summary>A version of a key, or the tombstone that marks its deletion, as a record in the arena. Valid until memory is next reclaimed: for the apply thread
+/// during one entry, for a reader while it holds the read lock.</summary>
 /// <remarks>
 /// <code>
 /// 0  u24  bytes of the key, 0 in a tombstone; the top bit is set if the value is compressed

@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <returns>False to stop before this item.</returns>
 public delegate bool ItemVisitor(in KvItemSpan item);
 
-/// <summary>A <see cref="KvItem"/> where it lies in the store's memory. Valid only during the call of an <see cref="ItemVisitor"/>.</summary>
+/// <summary>A <see cref="KvItem"/> in the store's own memory. Valid only during the call of an <see cref="ItemVisitor"/>.</summary>
 public readonly ref struct KvItemSpan
 {
     private readonly ReadOnlySpan<byte> _stored;
@@ -21,7 +21,7 @@ public readonly ref struct KvItemSpan
     /// <summary>The key, directly followed by the value. If the value is compressed, each call allocates.</summary>
     public ReadOnlySpan<byte> KeyAndValue => _isCompressed ? ToArray() : _stored;
 
-    /// <summary>The key.</summary>
+    /// <summary>The key's bytes, without a copy.</summary>
     public ReadOnlySpan<byte> Key => _stored[.._keyBytes];
 
     /// <summary>The value; empty after a deletion. If it is compressed, each call allocates; <see cref="CopyValueTo"/> does not.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. One thread at a time.</summary>
+/// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. Not thread-safe.</summary>
 /// <remarks>Every method throws <see cref="RevisionCompactedException"/> if versions that it needs are gone.</remarks>
 public sealed class RangeCursor
 {
@@ -15,7 +15,7 @@ public sealed class RangeCursor
     private int _taken;
 
     /// <param name="asOf">What to read if the query names no revision.</param>
-    /// <param name="onProgress">Called before each batch of keys; null for the applying thread.</param>
+    /// <param name="onProgress">Called before each batch of keys; null for the apply thread.</param>
     internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, Action? onProgress = null)
     {
         (_store, Query, _onProgress) = (store, query, onProgress);
@@ -23,7 +23,7 @@ public sealed class RangeCursor
         _scan = BeginScan();
     }
 
-    /// <summary>What it reads.</summary>
+    /// <summary>The query that this cursor reads.</summary>
     public RangeQuery Query { get; }
 
     /// <summary>After the last item: true if <see cref="RangeQuery.Limit"/> left out some.</summary>
@@ -39,7 +39,7 @@ public sealed class RangeCursor
     /// <summary>Sorting keeps this many items before it drops those beyond the limit.</summary>
     private long MaxSortedItems => (2L * Limit) + 2;
 
-    /// <summary>How many keys the range has, whatever the query's limits.</summary>
+    /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>
     public long Count() => _store.Count(Query.Range, _asOf);
 
     /// <summary>The most memory that reading will keep, in bytes: 0 in the order of keys. For any other order, this reads the range once.</summary>
@@ -60,7 +60,7 @@ public sealed class RangeCursor
         return Math.Min(total, largest * MaxSortedItems);
     }
 
-    /// <summary>Shows the remaining items to a visitor.</summary>
+    /// <summary>Passes the remaining items to a visitor.</summary>
     /// <returns>True after the last one. False if the visitor declined one; the next call begins with it.</returns>
     public bool Visit(ItemVisitor visitor)
     {

@@ -1,7 +1,6 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Goes through the keys of a range as of a change. It continues where it was, however the store has changed meanwhile. One thread at a
-/// time.</summary>
+/// <summary>Scans the keys of a range as of a change. It resumes at the right key even if the store has changed meanwhile. Not thread-safe.</summary>
 /// <param name="isReverse">True to start with the last key.</param>
 internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asOf, bool isReverse = false)
 {
@@ -18,11 +17,11 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     private byte[] _lastKey = [];
     private int _lastKeyBytes;
 
-    /// <summary>True once every key is passed.</summary>
+    /// <summary>True once the scan has reached the end of the range.</summary>
     internal bool IsOver { get; private set; }
 
-    /// <summary>Shows the next few keys to a visitor, under the read lock.</summary>
-    /// <param name="maxKeys">How many keys to look at, also such that did not exist then.</param>
+    /// <summary>Passes the next few keys to a visitor, under the read lock.</summary>
+    /// <param name="maxKeys">How many keys to look at, including keys that did not exist at that change.</param>
     /// <returns>False if the visitor declined a key. The next call begins with it.</returns>
     /// <exception cref="RevisionCompactedException">Versions that it needs are gone.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Keeps readers out while the applying thread changes the <see cref="VersionStore"/>. Both sides hold it for about a hundred microseconds at most,
+/// <summary>Keeps readers out while the apply thread changes the <see cref="VersionStore"/>. Both sides hold it for about a hundred microseconds at most,
 /// unless they copy a large value.</summary>
 #pragma warning disable CA1001 // Readers may outlive their store's owner. The lock's wait handles are finalized.
 internal sealed class StoreLock
@@ -27,7 +27,7 @@ internal sealed class StoreLock
         return new Scope(_lock, isWriter: false);
     }
 
-    /// <summary>Takes the write lock. Applying thread.</summary>
+    /// <summary>Takes the write lock. Apply thread only.</summary>
     internal Scope Write()
     {
         _writerTurns = _lock.WaitingReadCount > 0 ? _writerTurns + 1 : 0;

@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <remarks>A version takes twelve bytes here; its key stays in the arena. Only the root may be an empty leaf.</remarks>
 internal sealed class VersionIndex(Arena arena)
 {
-    /// <summary>A node with fewer entries is merged with a neighbour, if both together leave this many places free.</summary>
+    /// <summary>A node with fewer entries is merged with a neighbour, if both together leave this many slots free.</summary>
     private const int MinCount = IndexNode.Capacity / 4;
 
     /// <summary>How many slots <see cref="SeekFrom"/> tries before it searches from the root.</summary>
@@ -23,7 +23,7 @@ internal sealed class VersionIndex(Arena arena)
     /// <summary>Changes whenever cursors become invalid.</summary>
     internal long Generation { get; private set; }
 
-    /// <summary>About what it takes in memory, in bytes.</summary>
+    /// <summary>The approximate memory of the index, in bytes.</summary>
     internal long MemoryBytes => _leaves * LeafNode.Bytes;
 
     /// <summary>The position after the last slot.</summary>
@@ -296,7 +296,7 @@ internal sealed class VersionIndex(Arena arena)
             leaf.Next?.Previous = leaf.Previous;
             _leaves--;
 
-            // It may still be somebody's hint.
+            // A caller may still hold the leaf as a hint.
             leaf.Splice(0, leaf.Count);
         }
 

@@ -3,7 +3,7 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>A key's newest version, and the place for its next one. Valid until the store changes.</summary>
+/// <summary>A key's newest version, and the position for its next one. Valid until the store changes.</summary>
 /// <param name="After">The position after its versions.</param>
 /// <param name="Newest">A tombstone if the key was deleted and that is not reclaimed yet; null if the store has no version.</param>
 internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newest)
@@ -16,9 +16,8 @@ internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newe
 }
 
 /// <summary>The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).</summary>
-/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Others read a revision that is complete, holding <see cref="EnterRead"/>; they pass
-/// over newer versions. Nothing here is replicated state. It has every version that the state has, and those that the state has dropped until they are
-/// reclaimed.</remarks>
+/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Others read a revision that is complete, holding <see cref="EnterRead"/>; they pass over
+/// newer versions. Nothing here is replicated state. The store holds every version of the state, and dropped versions until they are reclaimed.</remarks>
 internal sealed class VersionStore : IDisposable
 {
     /// <summary>How many keys or events a reader looks at before it releases the lock.</summary>
@@ -44,10 +43,10 @@ internal sealed class VersionStore : IDisposable
 
     internal EventLog Events { get; } = new();
 
-    /// <summary>What the changes up to this revision replaced may be gone, and so may their events.</summary>
+    /// <summary>Events up to this revision, and the versions that they replaced, may be freed.</summary>
     internal long ReclaimedRevision { get; private set; }
 
-    /// <summary>About how much resident memory it takes, in bytes.</summary>
+    /// <summary>The approximate resident memory, in bytes.</summary>
     internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
 
     /// <summary>The part of that which is freed, in segments that still hold other versions. Other threads get an estimate.</summary>

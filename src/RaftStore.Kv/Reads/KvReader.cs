@@ -34,8 +34,8 @@ public readonly ref struct KvChangeSpan
     }
 }
 
-/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. Until it is disposed, compaction frees nothing that it can read. What it returns
-/// are copies. One thread at a time.</summary>
+/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. Until it is disposed, compaction frees nothing that it can read. It returns copies.
+/// Not thread-safe.</summary>
 /// <remarks>A reader that keeps compacted versions for too long loses them (<see cref="ReaderKind"/>). Its methods then throw
 /// <see cref="RevisionCompactedException"/>; they never return wrong data. They throw <see cref="Auth.AccessDeniedException"/> for keys that the view's account
 /// may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
@@ -52,7 +52,7 @@ public sealed class KvReader : IDisposable
         view.Readers.Add(_registration);
     }
 
-    /// <summary>The state that it reads.</summary>
+    /// <summary>The state that this reader reads.</summary>
     public KvView View { get; private set; }
 
     /// <summary>The oldest revision whose changes it can list: the view's, or that of the reader that it continues.</summary>
@@ -60,12 +60,12 @@ public sealed class KvReader : IDisposable
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>For <see cref="ReaderRegistry"/>.</summary>
+    /// <summary>Counts the checks at which this reader held compacted versions; see <see cref="ReaderRegistry"/>.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
 
-    /// <summary>From now on, refuses the keys that a result of <see cref="KvView.For"/> refuses.</summary>
+    /// <summary>From now on, applies the permissions of a view from <see cref="KvView.For"/>.</summary>
     public void Restrict(KvView restricted) => View = View.For(restricted.Permissions);
 
     /// <summary>Finds the version of a key that was newest at a revision.</summary>
@@ -107,18 +107,18 @@ public sealed class KvReader : IDisposable
             ? new RangeCursor(Store, query, ChangeId.EndOf(View.Revision), NoteProgress) : throw new RevisionCompactedException(query.Revision);
     }
 
-    /// <summary>Carries out a transaction that only reads.</summary>
+    /// <summary>Executes a transaction that only reads.</summary>
     /// <exception cref="ArgumentException">It may write, or breaks a rule of transactions.</exception>
     public KvResult Read(KvTransaction transaction)
     {
         string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
         View.Demand(error is not null || View.Permissions.IsUnrestricted || plan.IsAllowed(View.Permissions, state: null));
         return error is null && !plan.MayWrite
-            ? TransactionReading.Read(plan, Store, View)
+            ? ReadOnlyTransaction.Read(plan, Store, View)
             : throw new ArgumentException(error ?? "The transaction may write.", nameof(transaction));
     }
 
-    /// <summary>Shows the changes after a revision to a visitor, in the order in which they were made.</summary>
+    /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
     /// <param name="revision">From the one before <see cref="FirstChange"/> to the view's.</param>
     /// <returns>False if the visitor stopped.</returns>
     public bool VisitChanges(long revision, ChangeVisitor visitor)
@@ -159,7 +159,7 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Writes the whole state, whoever reads it, including history, in an order that depends only on the state.</summary>
+    /// <summary>Writes the whole state with its history, without checking permissions. The order depends only on the state.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
     /// <exception cref="KvInvariantException">The state in memory is not the one that was applied; the written bytes are useless.</exception>
     public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)

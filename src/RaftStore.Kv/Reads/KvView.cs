@@ -13,7 +13,7 @@ public sealed class KvView
     {
         Versions = state.Versions;
         Readers = readers;
-        Summary = state.Summarise();
+        Summary = state.Summarize();
         RecordedHashes = recordedHashes;
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
@@ -56,20 +56,19 @@ public sealed class KvView
     /// <summary>What counts towards the quota, in bytes: keys and values, also old ones, leases, locks and remembered results.</summary>
     public long UsedBytes { get; }
 
-    /// <summary>The part of <see cref="UsedBytes"/> that does not give way to puts: all but history, since rules version 3.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that cannot be dropped to admit a put: all but history, since rules version 3.</summary>
     public long LiveBytes { get; }
 
     /// <summary>What history counts towards <see cref="KvLimits.MaxHistoryBytes"/>, in bytes.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>True if the quota refused the last write that needed room, and there is no more room since. This is what this node has seen since it
-    /// loaded the store, so it is not part of the replicated state.</summary>
+    /// <summary>True if the quota refused the last write that needed space, and no space was freed since. It is local to this node, not replicated.</summary>
     public bool IsFull { get; }
 
     /// <summary>True if the changes of the dropped revision can still be listed.</summary>
     internal bool HasDroppedRevision { get; }
 
-    /// <summary>The replicated limits in force.</summary>
+    /// <summary>The active replicated limits.</summary>
     public KvLimits Limits => Table<SettingsView>().Limits;
 
     /// <summary>The rules by which the next entry is applied.</summary>
@@ -92,14 +91,14 @@ public sealed class KvView
 
     internal ReaderRegistry Readers { get; }
 
-    /// <summary>What the view's reader may do.</summary>
+    /// <summary>The permissions of the view's reader.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. Unless this is the applying thread, or another reader of the view is open, a compaction may already have
-    /// taken versions that it needs; <see cref="Store.KvStore.OpenReader"/> is free of that.</summary>
+    /// <summary>Opens a read scope on this view. Unless this is the apply thread, or another reader of the view is open, a compaction may already have taken
+    /// versions that it needs; <see cref="Store.KvStore.OpenReader"/> has no such race.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
-    /// <summary>The same view for somebody who may not read everything. It refuses what they may not read, before it looks anything up.</summary>
+    /// <summary>The same view with restricted permissions. It checks them before it looks up a key.</summary>
     public KvView For(AccountPermissions permissions)
     {
         KvView limited = (KvView)MemberwiseClone();
@@ -110,8 +109,8 @@ public sealed class KvView
     /// <summary>True if the view's reader may read every key of a range.</summary>
     public bool MayRead(KeyRange range) => Permissions.MayRead(range);
 
-    /// <summary>Makes sure that the view's reader may read a key, for data that is about keys but not read through this view's methods.</summary>
-    /// <exception cref="AccessDeniedException">They may not.</exception>
+    /// <summary>Checks that the view's reader may read a key. Use it for data about keys that is not read through a <see cref="KvReader"/>.</summary>
+    /// <exception cref="AccessDeniedException">The permission is missing.</exception>
     public void Demand(ReadOnlySpan<byte> key) => Demand(Permissions.MayRead(key));
 
     /// <inheritdoc cref="Demand(ReadOnlySpan{byte})"/>
@@ -143,7 +142,7 @@ public sealed class KvView
         return revision > Revision ? RevisionReadability.Future : RevisionReadability.Readable;
     }
 
-    /// <exception cref="AccessDeniedException">It is not allowed.</exception>
+    /// <exception cref="AccessDeniedException"><paramref name="isAllowed"/> is false.</exception>
     internal void Demand(bool isAllowed)
     {
         if (!isAllowed)

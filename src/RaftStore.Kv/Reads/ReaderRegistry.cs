@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Reads;
 
-/// <summary>Who reads, which decides how long a <see cref="KvReader"/> may keep compacted versions in memory.</summary>
+/// <summary>The kind of a <see cref="KvReader"/>. It decides how long the reader may keep compacted versions in memory.</summary>
 public enum ReaderKind
 {
     /// <summary>A client's request. It loses them if it makes no progress for a while, or if memory is short.</summary>
@@ -13,7 +13,7 @@ public enum ReaderKind
     Node,
 }
 
-/// <summary>The open readers of a store. Nothing that one of them may read is reclaimed. Any thread.</summary>
+/// <summary>The open readers of a store. Nothing that one of them may read is reclaimed. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
     /// <summary>A reader loses its versions at this many strikes. It gets one for each check without progress.</summary>
@@ -25,7 +25,7 @@ internal sealed class ReaderRegistry
     private readonly LinkedList<KvReader> _open = [];
     private Action? _whenIdle;
 
-    /// <summary>Guards the list. Whoever opens a reader on the latest view holds it from before they take that view.</summary>
+    /// <summary>Guards the list. To open a reader on the latest view, take this lock before reading that view.</summary>
     internal Lock Gate { get; } = new();
 
     /// <summary>True once the store is disposed. Under <see cref="Gate"/>.</summary>

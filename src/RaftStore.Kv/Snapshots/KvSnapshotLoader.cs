@@ -5,8 +5,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Builds a store from the blocks that <see cref="Reads.KvReader.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. One thread at
-/// a time.</summary>
+/// <summary>Builds a store from the blocks that <see cref="Reads.KvReader.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. Not
+/// thread-safe.</summary>
 /// <remarks>It reads part by part, in the order of the format. Each part gives the length of the next, and no length is accepted beyond the largest that a
 /// key or a value may have. Versions come in the order of the index, so each is appended without a search.</remarks>
 public sealed class KvSnapshotLoader
@@ -81,7 +81,7 @@ public sealed class KvSnapshotLoader
             {
                 if (_part is Part.End or Part.Refused)
                 {
-                    throw Refusal($"The snapshot has data after its last key, or after a part that was refused.");
+                    throw Invalid($"The snapshot has data after its last key, or after a part that was refused.");
                 }
 
                 int count = Math.Min(block.Length, _wantedBytes - _filledBytes);
@@ -104,7 +104,7 @@ public sealed class KvSnapshotLoader
     {
         if (_part != Part.End || _header is null)
         {
-            throw Refusal($"The snapshot ends before its last key, or part of it was refused.");
+            throw Invalid($"The snapshot ends before its last key, or part of it was refused.");
         }
 
         // A second store over the same state would change objects that the first one owns.
@@ -113,7 +113,7 @@ public sealed class KvSnapshotLoader
         return counted.Matches(_totals) && counted.Hash() == _hash
             ? new KvSnapshotInfo(counted.Revision, counted.CompactedRevision, counted.AppliedIndex, counted.ClusterTimeMs, _totals.LiveKeys, _totals.Versions,
                 counted.StoredBytes, counted.HashText())
-            : throw Refusal($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
+            : throw Invalid($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
     }
 
     /// <summary>Returns the loaded state.</summary>
@@ -126,7 +126,7 @@ public sealed class KvSnapshotLoader
         return _state;
     }
 
-    private static FormatException Refusal(FormattableString why) => new(FormattableString.Invariant(why));
+    private static FormatException Invalid(FormattableString why) => new(FormattableString.Invariant(why));
 
     // A part may be empty, and then the next one follows at once.
     private void TakeFullParts()
@@ -176,7 +176,7 @@ public sealed class KvSnapshotLoader
     private void TakeTableHeader()
     {
         uint id = SnapshotFormat.ReadTableHeader(_numbers, out _recordsLeft);
-        _table = _state!.Tables.Find(id) ?? throw Refusal($"The snapshot holds a table {id} that this version does not know.");
+        _table = _state!.Tables.Find(id) ?? throw Invalid($"The snapshot holds a table {id} that this version does not know.");
         _tablesLeft--;
         ExpectRecordOrTable();
     }
@@ -186,7 +186,7 @@ public sealed class KvSnapshotLoader
         uint recordBytes = BinaryPrimitives.ReadUInt32LittleEndian(_numbers);
         if (recordBytes > TableView.MaxRecordBytes)
         {
-            throw Refusal($"The snapshot holds a record of {recordBytes} bytes.");
+            throw Invalid($"The snapshot holds a record of {recordBytes} bytes.");
         }
 
         Expect(Part.Record, new byte[recordBytes], (int)recordBytes);
@@ -196,7 +196,7 @@ public sealed class KvSnapshotLoader
     {
         if (!_table!.TryRestore(_target))
         {
-            throw Refusal($"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}.");
+            throw Invalid($"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}.");
         }
 
         _recordsLeft--;
@@ -209,7 +209,7 @@ public sealed class KvSnapshotLoader
         _versionsLeft = BinaryPrimitives.ReadUInt32LittleEndian(_numbers.AsSpan(4));
         if (keyBytes is 0 or > HardLimits.MaxKeyBytes || _versionsLeft == 0)
         {
-            throw Refusal($"The snapshot holds a key of {keyBytes} bytes with {_versionsLeft} versions.");
+            throw Invalid($"The snapshot holds a key of {keyBytes} bytes with {_versionsLeft} versions.");
         }
 
         _keyBytes = (int)keyBytes;
@@ -221,7 +221,7 @@ public sealed class KvSnapshotLoader
         ReadOnlySpan<byte> key = _keyAndValue.AsSpan(0, _keyBytes);
         if (key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0)
         {
-            throw Refusal($"The snapshot's keys are not in order.");
+            throw Invalid($"The snapshot's keys are not in order.");
         }
 
         key.CopyTo(_lastKey);
@@ -239,7 +239,7 @@ public sealed class KvSnapshotLoader
             ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
         if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)
         {
-            throw Refusal(
+            throw Invalid(
                 $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previous.ModRevision}.");
         }
 
@@ -271,7 +271,7 @@ public sealed class KvSnapshotLoader
 
         if (!_checksOnly && !_stamp.IsTombstone && !_state!.Leases.Move(version.Key, 0, _stamp.Lease))
         {
-            throw Refusal($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");
+            throw Invalid($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");
         }
 
         _keysLeft--;
@@ -300,7 +300,7 @@ public sealed class KvSnapshotLoader
 
         if (!_state!.Tables.Freeze().Equals(_header!.Tables))
         {
-            throw Refusal($"The snapshot's tables do not match the hash that it records.");
+            throw Invalid($"The snapshot's tables do not match the hash that it records.");
         }
 
         ExpectKeyOrEnd();

@@ -33,7 +33,7 @@ namespace RaftStore.Kv.Snapshots;
 ///   4  u32  zero
 ///   8  i64  records
 ///  16  its records, each:
-///        0  u32  bytes of the record, which its table draws
+///        0  u32  bytes of the record, whose layout its table documents
 ///        4  the record
 ///
 /// key
@@ -139,7 +139,7 @@ internal static class SnapshotFormat
             Tables = new TableViews(BinaryPrimitives.ReadUInt128LittleEndian(source[80..])),
         };
         tables = BinaryPrimitives.ReadInt32LittleEndian(source[12..]);
-        bool sane = tables >= 0
+        bool isValid = tables >= 0
             && summary.DroppedRevision >= 0
             && summary.OwedTrims >= 0
             && summary.CompactedRevision >= summary.DroppedRevision
@@ -147,7 +147,7 @@ internal static class SnapshotFormat
             && summary.Revision >= 1
             && summary.AppliedIndex >= Math.Max(0, summary.Revision - BumpRevisionCommand.MaxRevision)
             && summary is { ClusterTimeMs: >= 0, EntryCount: >= 0, StoredBytes: >= 0 };
-        if (!sane)
+        if (!isValid)
         {
             throw new FormatException(FormattableString.Invariant($"The snapshot's header describes an impossible store: {summary}."));
         }
@@ -180,10 +180,10 @@ internal static class SnapshotFormat
             Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]));
         uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]);
         bool tombstone = stamp.Version == 0;
-        bool sane = claimedBytes <= HardLimits.MaxValueBytes
+        bool isValid = claimedBytes <= HardLimits.MaxValueBytes
             && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }
             && (tombstone ? stamp.CreateRevision == 0 && claimedBytes == 0 : stamp.CreateRevision > 0 && stamp.CreateRevision <= stamp.ModRevision);
-        if (!sane)
+        if (!isValid)
         {
             throw new FormatException(
                 FormattableString.Invariant($"The snapshot holds an impossible version, with a value of {claimedBytes} bytes: {stamp}."));

@@ -4,8 +4,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>The replicated state, as the applying thread changes it: the versions, their history, and the sums over both. The files in <c>Commands</c> know
-/// what a command means.</summary>
+/// <summary>The replicated state, as the apply thread changes it: the versions, their history, and the sums over both. The files in <c>Commands</c> know what a
+/// command means.</summary>
 /// <remarks>
 /// History. Every version since the dropped revision is an event, ordered by revision. Dropping revision R makes R the oldest readable one. The versions that
 /// its events replaced leave the state, and so do its tombstones, because a missing key and one that ended at R read the same from R onwards. Their memory is
@@ -13,9 +13,9 @@ namespace RaftStore.Kv.State;
 /// <para>A compaction request moves only the compacted revision, and does so at once. The revisions between it and the dropped revision are the backlog. No
 /// view reads them, but they belong to the state, its hash and its size until they are dropped.</para>
 /// <para>Each applied entry drops as many events as it created, <see cref="SpareTrims"/> more, and <see cref="TrimsPerMs"/> for each millisecond of cluster
-/// time since the previous entry, as far as <see cref="MayDrop"/> allows. If many events become droppable at once, they are dropped slowly, and the applying
-/// thread keeps most of its time for writes. Revisions are dropped whole: if one has more events than the entry's share, the next entries drop fewer until
-/// that is made up for. Since rules version 3, an entry also drops as much as its own writes need.</para>
+/// time since the previous entry, as far as <see cref="MayDrop"/> allows. If many events become droppable at once, they are dropped slowly, and the apply
+/// thread keeps most of its time for writes. Revisions are dropped whole: if one has more events than the entry's share, the next entries drop fewer until that
+/// is made up for. Since rules version 3, an entry also drops as much as its own writes need.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
@@ -25,7 +25,7 @@ internal sealed class KvState
     /// entries applied together then drop at most a thousand events beyond their own.</summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, that is up to a tenth of the applying thread.</summary>
+    /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, that is up to a tenth of the apply thread.</summary>
     internal const int TrimsPerMs = 32;
 
     /// <summary>An entry drops events for the time since the previous entry, but for no more than this, in milliseconds. With <see cref="TrimsPerMs"/> that
@@ -53,8 +53,8 @@ internal sealed class KvState
     // How many events the current entry may still drop; below 0 if it has already dropped too many.
     private long _share;
 
-    // The room that was left when the quota refused the last write that needed some; null if it was accepted.
-    private long? _refusedRoomBytes;
+    // The free quota when the quota refused the last write that needed some; null if it was accepted.
+    private long? _freeBytesAtRefusal;
 
     private readonly SettingsTable _settings;
     private readonly RulesTable _rules;
@@ -72,25 +72,22 @@ internal sealed class KvState
         _settings.Limits = limits;
     }
 
-    /// <summary>The storage engine.</summary>
     internal VersionStore Versions { get; }
 
     /// <summary>The tables: data other than keys, such as the settings.</summary>
     internal TableSet Tables { get; }
 
-    /// <summary>All leases.</summary>
     internal LeaseTable Leases { get; }
 
-    /// <summary>All locks.</summary>
     internal LockTable Locks { get; }
 
     /// <summary>The results of commands with an idempotency key.</summary>
     internal IdempotencyTable Results { get; }
 
-    /// <summary>Who may do what.</summary>
+    /// <summary>Users, roles and tokens.</summary>
     internal AuthTable Auth { get; }
 
-    /// <summary>The settings in force; only an entry changes them.</summary>
+    /// <summary>The active settings; only an entry changes them.</summary>
     internal KvLimits Limits
     {
         get => _settings.Limits;
@@ -104,7 +101,7 @@ internal sealed class KvState
         set => _rules.Version = value;
     }
 
-    /// <summary>The account that asked for the current entry; 0 for nobody with an account. Not part of the replicated state.</summary>
+    /// <summary>The account of the current entry's caller; 0 if it is anonymous. Not part of the replicated state.</summary>
     internal long Account { get; set; }
 
     /// <summary>The newest revision. An empty store is at 1, as in etcd, so that 0 is never the revision of anything.</summary>
@@ -138,11 +135,12 @@ internal sealed class KvState
     /// <summary>What counts towards the quota: keys and values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
-    /// <summary>The part of <see cref="UsedBytes"/> that does not give way to puts: since rules version 3 all but history, before that everything.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that cannot be dropped to admit a put: since rules version 3 all but history, before that
+    /// everything.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
-    internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _refusedRoomBytes;
+    internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
 
     /// <summary>The change after which the state is as it is now.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
@@ -175,9 +173,9 @@ internal sealed class KvState
             return !Limits.IsReadOnly;
         }
 
-        long roomBytes = Limits.EffectiveQuotaBytes - LiveBytes;
-        _refusedRoomBytes = (IsV3 ? growthBytes ?? bytes : bytes) <= roomBytes ? null : roomBytes;
-        return _refusedRoomBytes is null;
+        long freeBytes = Limits.EffectiveQuotaBytes - LiveBytes;
+        _freeBytesAtRefusal = (IsV3 ? growthBytes ?? bytes : bytes) <= freeBytes ? null : freeBytes;
+        return _freeBytesAtRefusal is null;
     }
 
     /// <summary>Whether the entry's sender may renew or end a lease, with its keys and its lock. True if there is no such lease.</summary>
@@ -287,12 +285,12 @@ internal sealed class KvState
             DroppedRevision = oldest.ModRevision;
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
             _oldestEvent++;
-            DropWhatEnded(oldest);
+            DropSuperseded(oldest);
             _share -= oldest.Version == 1 ? 1 : TrimCost;
             Steps++;
         }
 
-        // What had to go at once must not hold up the next compaction for long.
+        // Events that were dropped beyond the share must not delay the next compaction for long.
         OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
         return true;
     }
@@ -304,7 +302,7 @@ internal sealed class KvState
     internal void BumpIndex(long index) => AppliedIndex = Math.Max(AppliedIndex, index);
 
     /// <summary>The whole state except the versions.</summary>
-    internal StateSummary Summarise() => new()
+    internal StateSummary Summarize() => new()
     {
         Revision = Revision,
         CompactedRevision = CompactedRevision,
@@ -352,7 +350,7 @@ internal sealed class KvState
             && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.MaxHistoryBytes));
 
     // The event's own revision has just become the dropped one.
-    private void DropWhatEnded(in KeyVersion version)
+    private void DropSuperseded(in KeyVersion version)
     {
         if (version.Version == 1)
         {

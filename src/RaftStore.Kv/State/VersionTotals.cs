@@ -31,7 +31,7 @@ internal record struct VersionTotals
     internal readonly long HistoryCost
         => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
 
-    /// <summary>What they count before rules version 3.</summary>
+    /// <summary><see cref="HistoryCost"/> before rules version 3.</summary>
     internal readonly long HistoryCostBeforeV3 => StoredBytes - _liveBytes + ((_superseded + _tombstones) * KvLimits.VersionOverheadBytesBeforeV3);
 
     /// <summary>Adds a key's next version.</summary>

@@ -48,10 +48,10 @@ public sealed class KvStore : IDisposable
     /// <summary>The state after the last <see cref="Publish"/>. Any thread may read it, without a lock.</summary>
     public KvView Current => Volatile.Read(ref _current);
 
-    /// <summary>About how much resident memory keys and history take, in bytes, including what is not reclaimed yet. Any thread.</summary>
+    /// <summary>About how much resident memory keys and history take, in bytes, including what is not reclaimed yet. Thread-safe.</summary>
     public long MemoryBytes => Volatile.Read(ref _memoryBytes);
 
-    /// <summary><see cref="MemoryBytes"/> in two parts: about what the state needs, and what is dropped or freed but not given back yet. Any thread.</summary>
+    /// <summary><see cref="MemoryBytes"/> in two parts: about what the state needs, and what is dropped or freed but not given back yet. Thread-safe.</summary>
     public (long UsedBytes, long ReclaimableBytes) MemoryParts
     {
         get
@@ -62,35 +62,43 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    /// <summary>True if dropped versions are still in memory, whether or not a reader keeps them. Applying thread.</summary>
+    /// <summary>True if dropped versions are still in memory, whether or not a reader keeps them. Apply thread only.</summary>
     public bool HasGarbage => _state.Versions.HasEventsBefore(_current.FirstChange);
 
-    /// <summary>The number of live and retained versions. Applying thread.</summary>
+    /// <summary>The number of live and retained versions. Apply thread only.</summary>
     public long VersionCount => _state.Totals.Versions;
 
     /// <summary>The state hashes recorded at the last few multiples of 1,000, as of the last <see cref="Publish"/>, newest last. A store loaded from a
     /// snapshot has none from before it. Any thread may read them.</summary>
     public IReadOnlyList<StateHash> RecordedHashes => Current.RecordedHashes;
 
-    /// <summary>What must happen before history gets shorter. Applying thread.</summary>
+    /// <summary>What must happen before history gets shorter. Apply thread only.</summary>
     public HistoryWait HistoryWait => _state.HistoryWait;
 
-    /// <summary>How much cluster time must pass before the oldest revision is old enough to drop, in milliseconds; 0 if it already is. Applying
-    /// thread.</summary>
+    /// <summary>How much cluster time must pass before the oldest revision is old enough to drop, in milliseconds; 0 if it already is. Apply thread
+    /// only.</summary>
     public long HistoryAgeLeftMs => _state.HistoryAgeLeftMs;
 
-    /// <summary>True if there are leases. Applying thread.</summary>
+    /// <summary>True if there are leases. Apply thread only.</summary>
     public bool HasLeases => _state.Leases.Count > 0;
 
-    /// <summary>The cluster time from which the leader of a term should propose <see cref="ExpireLeasesCommand"/>; 0 if it has not yet done so in its term,
-    /// and <see cref="long.MaxValue"/> if there is nothing to do. Applying thread.</summary>
-    public long ExpiryMs(long term) => HasLeases && _state.Leases.Term != term
-        ? 0 : Math.Min(_state.Leases.FirstEndMs, _state.Results.OldestMs == long.MaxValue ? long.MaxValue : _state.Results.OldestMs + IdempotentCommand.RememberedMs);
+    /// <summary>The cluster time from which the leader of a term should propose <see cref="ExpireLeasesCommand"/>; 0 if it has not yet done so in its term, and
+    /// <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
+    public long ExpiryMs(long term)
+    {
+        if (HasLeases && _state.Leases.Term != term)
+        {
+            return 0;
+        }
 
-    /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Applying thread.</summary>
+        long oldestResultMs = _state.Results.OldestMs;
+        return Math.Min(_state.Leases.FirstEndMs, oldestResultMs == long.MaxValue ? long.MaxValue : oldestResultMs + IdempotentCommand.RememberedMs);
+    }
+
+    /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Apply thread only.</summary>
     public long SnapshotBytes => SnapshotFormat.MaxBytesOf(_state);
 
-    /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Applying thread.</summary>
+    /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Apply thread only.</summary>
     public long Steps => _state.Steps;
 
     /// <summary>Creates the store that a loader has read. Its state is already published.</summary>
@@ -114,8 +122,8 @@ public sealed class KvStore : IDisposable
         return result;
     }
 
-    /// <summary>Starts to apply an entry; <see cref="Continue"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible until
-    /// <see cref="Publish"/>.</summary>
+    /// <summary>Starts to apply an entry; <see cref="Continue"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible
+    /// until <see cref="Publish"/>.</summary>
     /// <param name="index">One more than the last index; anything else is a broken invariant.</param>
     /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than that of the previous one.</param>
     /// <param name="command">A command encoded by one of the command types, or empty. One that cannot be decoded stops the node, because a newer version
@@ -138,8 +146,8 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    /// <summary>Continues with the current entry. Most entries need one call. An entry that touches many keys may take several, so that the applying thread
-    /// can do other work in between.</summary>
+    /// <summary>Continues with the current entry. Most entries need one call. An entry that touches many keys may take several, so that the apply thread can do
+    /// other work in between.</summary>
     /// <param name="maxVersions">Maximum number of versions to write or drop; above 0.</param>
     /// <param name="result">The result for the proposer, once the entry is done.</param>
     /// <returns>True once it is done.</returns>
@@ -158,7 +166,7 @@ public sealed class KvStore : IDisposable
         if (_state.AppliedIndex % RecordedHashInterval == 0)
         {
             ReadOnlySpan<StateHash> kept = _recorded.AsSpan(Math.Max(0, _recorded.Length - MaxRecordedHashes + 1));
-            _recorded = [.. kept, new StateHash(_state.AppliedIndex, _state.Summarise().HashText())];
+            _recorded = [.. kept, new StateHash(_state.AppliedIndex, _state.Summarize().HashText())];
         }
 
         return true;
@@ -176,7 +184,7 @@ public sealed class KvStore : IDisposable
         Volatile.Write(ref _current, View());
     }
 
-    /// <summary>Opens a read scope on the latest view. Any thread.</summary>
+    /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
     /// <param name="continued">An open reader. If it reads this store, the new one can list all changes that it can.</param>
     /// <returns>Null once the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
@@ -191,7 +199,7 @@ public sealed class KvStore : IDisposable
 
     /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. It changes nothing that is replicated. Only between two
     /// entries.</summary>
-    /// <param name="maxVersions">How many versions to free or move at most; 0 to ask only. Each takes about a microsecond.</param>
+    /// <param name="maxVersions">How many versions to free or move at most; 0 to only ask whether there is work. Each takes about a microsecond.</param>
     /// <param name="isMemoryShort">True to spend more time for less waste.</param>
     /// <returns>True if more can be done now.</returns>
     public bool Reclaim(int maxVersions, bool isMemoryShort)
@@ -223,8 +231,8 @@ public sealed class KvStore : IDisposable
         return false;
     }
 
-    /// <summary>Takes compacted versions away from readers that keep them too long. Call it every <see cref="ReaderCheckIntervalMs"/>: an idle client then
-    /// loses them after two seconds, and any client or backup after half a second if memory is short. Any thread.</summary>
+    /// <summary>Expires readers that hold compacted versions for too long. Call it every <see cref="ReaderCheckIntervalMs"/>: an idle client then loses them
+    /// after two seconds, and any client or backup after half a second if memory is short. Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
     /// <summary>Frees the keys as soon as the node's own readers have ended. Nothing may be applied any more.</summary>

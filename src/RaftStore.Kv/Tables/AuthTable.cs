@@ -3,7 +3,7 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Who may do what: all users, roles and tokens, and whether rights are checked.</summary>
+/// <summary>All users, roles and tokens, and whether authentication is on.</summary>
 internal sealed class AuthTable : Table
 {
     private UInt128 _sum;
@@ -39,7 +39,7 @@ internal sealed class AuthTable : Table
     {
         if (Current.Revision == 0)
         {
-            AuthBytes head = new(record);
+            AuthCodec head = new(record);
             Current = new AuthView(head.ReadNumber(), head.ReadNumber() == 1, Current.Content, _sum);
             return head.IsAtEnd && Current.Revision > 0;
         }
@@ -78,7 +78,7 @@ internal sealed class AuthTable : Table
 /// The first record is:
 /// <code>
 ///  0  i64  the revision of this table
-///  8  i64  1 if rights are checked, else 0
+///  8  i64  1 if authentication is on, else 0
 /// </code>
 /// After it comes one for each <see cref="AuthRecord"/>.
 /// </remarks>
@@ -108,7 +108,7 @@ public sealed class AuthView : TableView
     /// <summary>Goes up by one with each change of this table.</summary>
     public long Revision { get; }
 
-    /// <summary>True if rights are checked. Otherwise everybody may do everything.</summary>
+    /// <summary>True if authentication is on. Otherwise every caller has all permissions.</summary>
     public bool IsEnabled { get; }
 
     /// <summary>All users and tokens.</summary>
@@ -143,8 +143,8 @@ public sealed class AuthView : TableView
     /// <summary>The account with that number, or null.</summary>
     public AuthAccount? Find(long number) => _byNumber.Value.GetValueOrDefault(number)?.Account;
 
-    /// <summary>What an account may do now.</summary>
-    /// <param name="number">Its number. One that does not exist has no rights.</param>
+    /// <summary>The current permissions of an account.</summary>
+    /// <param name="number">Its number. One that does not exist has no permissions.</param>
     public AccountPermissions PermissionsOf(long number) => !IsEnabled || number == AuthAccount.ClusterNumber
         ? AccountPermissions.All : _byNumber.Value.GetValueOrDefault(number)?.Permissions ?? AccountPermissions.None;
 
@@ -156,8 +156,8 @@ public sealed class AuthView : TableView
         }
 
         System.Buffers.ArrayBufferWriter<byte> head = new(2 * sizeof(long));
-        AuthBytes.Write(head, Revision);
-        AuthBytes.Write(head, IsEnabled ? 1 : 0);
+        AuthCodec.Write(head, Revision);
+        AuthCodec.Write(head, IsEnabled ? 1 : 0);
         yield return head.WrittenMemory;
         foreach (AuthRecord record in Content.Values)
         {
@@ -165,7 +165,7 @@ public sealed class AuthView : TableView
         }
     }
 
-    /// <summary>An account, with its rights once somebody has asked for them.</summary>
+    /// <summary>An account and its permissions, which are computed on first use.</summary>
     private sealed class Holder(AuthAccount account, AuthView view)
     {
         private AccountPermissions? _permissions;

@@ -34,11 +34,11 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
-    /// <summary>What rules version 3 counts towards the quota on top.</summary>
+    /// <summary>The memory of the results' objects, which counts towards the quota since rules version 3.</summary>
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if it takes no further keys from this account. Anonymous callers (account 0) may fill it.</summary>
-    /// <param name="quotaBytes">Records and objects may each take a sixteenth of this, but at least a mebibyte.</param>
+    /// <param name="quotaBytes">Records and objects may each take a sixteenth of this, but at least 1 MiB.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -113,7 +113,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     }
 
     /// <summary>An account may hold as much as is still free: the dynamic threshold of Choudhury and Hahne (1998). So one takes at most half. A small share is
-    /// guaranteed however many are greedy; all guarantees together are one more <paramref name="capacity"/>.</summary>
+    /// guaranteed however much the others take; all guaranteed shares together add up to one more <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(RememberedResult result)
@@ -177,7 +177,7 @@ internal readonly record struct IdempotencyKey(long Account, string Text) : ICom
 /// A record in a snapshot:
 /// <code>
 ///  0  u128  hash of the command
-/// 16  i64   the entry that carried it out
+/// 16  i64   the entry that executed it
 /// 24  i64   its cluster time in milliseconds
 /// 32  u8    characters of the key
 /// 33  the key, see <see cref="IdempotencyKey.ToString"/>
@@ -210,13 +210,13 @@ internal sealed class RememberedResult
 
     internal IdempotencyKey Key { get; }
 
-    /// <summary>Everything about it, as a snapshot holds it.</summary>
+    /// <summary>The record, as a snapshot holds it.</summary>
     internal byte[] Record { get; }
 
     /// <summary>The hash of the command.</summary>
     internal UInt128 Digest => BinaryPrimitives.ReadUInt128LittleEndian(Record);
 
-    /// <summary>The entry that carried it out.</summary>
+    /// <summary>The entry that executed it.</summary>
     internal long Index => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(16));
 
     /// <summary>That entry's cluster time.</summary>
@@ -231,7 +231,7 @@ internal sealed class RememberedResult
         return result;
     }
 
-    /// <summary>Reads a record; null if it is none.</summary>
+    /// <summary>Reads a record; null if it is invalid.</summary>
     internal static RememberedResult? Read(ReadOnlySpan<byte> record)
     {
         if (record.Length < HeaderBytes || record.Length - HeaderBytes < record[32]

@@ -3,7 +3,7 @@ using RaftStore.Kv.Auth;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>A lease: a promise that its keys exist for at least <see cref="TtlMs"/> after each renewal. When it ends, they are deleted together.</summary>
-/// <param name="Id">Identifies it; not 0. Those that the store chooses are above 0.</param>
+/// <param name="Id">Never 0. Ids that the store chooses are positive.</param>
 /// <param name="TtlMs">How long it lives after each renewal, in milliseconds of cluster time.</param>
 /// <param name="RenewedMs">Cluster time of its last renewal, or of its creation.</param>
 /// <param name="IsSingleKey">True if a put with a time to live created it. It belongs to that key alone, and is removed with it.</param>
@@ -18,33 +18,32 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>Maximum number of keys of one lease before rules version 3.</summary>
     public const int MaxKeys = HardLimits.MaxRangeKeys;
 
-    /// <summary>Its keys, in byte order.</summary>
+    /// <summary>The attached keys, in byte order.</summary>
     public IReadOnlyCollection<byte[]> Keys => KeySet;
 
-    /// <summary>The same set, for the applying thread.</summary>
+    /// <summary><see cref="Keys"/>, with the operations that the apply thread needs.</summary>
     internal PackedKeySet KeySet { get; init; } = PackedKeySet.Empty;
 
-    /// <summary>The account that made it; 0 if nobody with an account did.</summary>
+    /// <summary>The account that granted the lease; 0 if the caller was anonymous.</summary>
     public long Owner { get; init; }
 
     /// <summary>True if it was opened as a session. Other users may end an ordinary lease without keys, as in etcd, but not a session.</summary>
     public bool IsSession { get; init; }
 
-    /// <summary>As snapshots and the state hash have it: 1 for the lease of one key, 2 for a session, 0 for any other.</summary>
+    /// <summary>The encoding in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
     internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;
 
-    /// <summary>For a lease that serves as a session: idempotency keys up to this sequence number are settled, so a late repetition must not be carried
-    /// out.</summary>
+    /// <summary>For a lease that serves as a session: idempotency keys up to this sequence number are settled, so a late retry must not be executed.</summary>
     internal long SettledUpTo { get; init; }
 
-    /// <summary>Its place in the order in which leases end; see <see cref="LeaseTable"/>. Not part of the replicated state.</summary>
-    internal long PlaceMs { get; init; }
+    /// <summary>The lease's key in the expiry queue; see <see cref="LeaseTable"/>. Not part of the replicated state.</summary>
+    internal long QueuedExpiryMs { get; init; }
 
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= MinTtlMs and <= MaxTtlMs;
 
-    /// <summary>Whether somebody may renew or end it, or attach a key. They must be allowed to take the lock, and to write all the keys. A session is only
-    /// for its owner and root.</summary>
+    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. That needs the permission for its lock and for writing all its keys. Only its
+    /// owner and root control a session.</summary>
     /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
     public bool MayBeControlledBy(long account, AccountPermissions permissions, string? lockName)
     {
@@ -53,7 +52,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
             return false;
         }
 
-        // Usually one right covers all keys. Then there is no need to look at each.
+        // Usually one permission covers all keys. Then there is no need to look at each.
         return KeySet.Count == 0 || permissions.IsUnrestricted || permissions.MayWrite(KeySet.Bounds) || KeySet.All(key => permissions.MayWrite(key));
     }
 

@@ -6,40 +6,39 @@ namespace RaftStore.Kv.Tables;
 /// <summary>All leases. A key knows its lease, and a lease its keys; snapshots hold only the former.</summary>
 /// <remarks>
 /// A lease ends a time to live after its last renewal. While there is no leader nobody can renew, so each new leader gives all holders time to
-/// reconnect: the table notes when, and no lease ends soon after that (<see cref="LeaderSpan"/>).
-/// <para>The order in which leases end must not be rebuilt for that. So a lease's place in it may be earlier than its real end, but never later. If the first
-/// lease in the order is at its real end, no other ends earlier. If it is not, it moves there, and the next one is first. All nodes therefore end the same
-/// leases in the same order, although their places may differ.</para>
+/// reconnect: the table notes when, and no lease ends soon after that (<see cref="LeaseExtension"/>).
+/// <para>That does not rebuild the expiry queue. So a lease may be queued for a time before its real expiry, but never after it. If the first lease is queued
+/// for its real expiry, no other expires earlier. Otherwise it is queued again. So all nodes expire the same leases in the same order, although their queues
+/// may differ.</para>
 /// </remarks>
 internal sealed class LeaseTable : Table
 {
-    private readonly SortedSet<(long PlaceMs, long Id)> _order = [];
+    private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
     private ImmutableSortedDictionary<long, KvLease> _leases = ImmutableSortedDictionary<long, KvLease>.Empty;
     private readonly SortedDictionary<long, int> _countOf = [];
     private UInt128 _sum;
-    private LeaderSpan _leader;
+    private LeaseExtension _leader;
     private LeasesView? _view;
     private long? _lastRestored;
     private long _keyBytes;
 
     /// <inheritdoc/>
-    internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesOfOne;
+    internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesEach;
 
     /// <summary>What rules version 3 counts towards the quota on top: the leases' copies of their keys, and the objects that hold them.</summary>
     internal long ExtraBytes => _keyBytes + (_leases.Count * 128L);
 
-    /// <summary>The number of leases.</summary>
     internal int Count => _leases.Count;
 
     /// <summary>The cluster time before which no lease ends; <see cref="long.MaxValue"/> if there are none.</summary>
-    internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.PlaceMs;
+    internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.QueuedExpiryMs;
 
     /// <summary>The term whose leader last extended all leases; 0 for none.</summary>
     internal long Term => _leader.Term;
 
     internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum);
 
-    /// <summary>The lease with that id, or null.</summary>
+    /// <summary>The lease with that id; null if there is none.</summary>
     internal KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
     /// <summary>Whether an account may have that many more leases.</summary>
@@ -61,7 +60,7 @@ internal sealed class LeaseTable : Table
     internal void Add(KvLease lease)
     {
         KvInvariant.Check(!_leases.ContainsKey(lease.Id), "a lease was granted twice");
-        Put(Place(lease));
+        Put(Enqueue(lease));
         _countOf[lease.Owner] = _countOf.GetValueOrDefault(lease.Owner) + 1;
         _sum = unchecked(_sum + LeasesView.HashOf(lease));
     }
@@ -70,9 +69,9 @@ internal sealed class LeaseTable : Table
     internal void Renew(KvLease lease, long nowMs, long? ttlMs = null)
     {
         KvLease renewed = lease with { RenewedMs = nowMs, TtlMs = ttlMs ?? lease.TtlMs };
-        _order.Remove((lease.PlaceMs, lease.Id));
+        _order.Remove((lease.QueuedExpiryMs, lease.Id));
         _sum = unchecked(_sum - LeasesView.HashOf(lease) + LeasesView.HashOf(renewed));
-        Put(Place(renewed));
+        Put(Enqueue(renewed));
     }
 
     /// <summary>Settles the idempotency keys of a session, if it still exists.</summary>
@@ -89,7 +88,7 @@ internal sealed class LeaseTable : Table
     }
 
     /// <summary>Extends all leases, for the leader of a new term.</summary>
-    internal void ExtendAll(LeaderSpan leader)
+    internal void ExtendAll(LeaseExtension leader)
     {
         bool mayEndEarlier = leader.KeepsTimeLeft && !_leader.KeepsTimeLeft;
         (_leader, _view) = (leader, null);
@@ -98,7 +97,7 @@ internal sealed class LeaseTable : Table
             _order.Clear();
             foreach (KvLease lease in _leases.Values)
             {
-                Put(Place(lease));
+                Put(Enqueue(lease));
             }
         }
     }
@@ -106,7 +105,7 @@ internal sealed class LeaseTable : Table
     /// <summary>Removes a lease. Its keys stay, and lose it when they are next changed.</summary>
     internal void Remove(KvLease lease)
     {
-        _order.Remove((lease.PlaceMs, lease.Id));
+        _order.Remove((lease.QueuedExpiryMs, lease.Id));
         _keyBytes -= _leases[lease.Id].KeySet.Bytes;
         _leases = _leases.Remove(lease.Id);
         if (--_countOf[lease.Owner] == 0)
@@ -121,7 +120,7 @@ internal sealed class LeaseTable : Table
     /// <summary>Takes one step to find a lease that has ended.</summary>
     /// <param name="ended">The lease, or null if this step only corrected the order.</param>
     /// <returns>False if no lease has ended.</returns>
-    internal bool TryFindEnded(long nowMs, out KvLease? ended)
+    internal bool TryFindExpired(long nowMs, out KvLease? ended)
     {
         ended = null;
         if (FirstEndMs > nowMs)
@@ -130,14 +129,14 @@ internal sealed class LeaseTable : Table
         }
 
         KvLease first = _leases[_order.Min.Id];
-        if (first.PlaceMs == _leader.EndOf(first))
+        if (first.QueuedExpiryMs == _leader.EndOf(first))
         {
             ended = first;
             return true;
         }
 
-        _order.Remove((first.PlaceMs, first.Id));
-        Put(Place(first));
+        _order.Remove((first.QueuedExpiryMs, first.Id));
+        Put(Enqueue(first));
         return true;
     }
 
@@ -179,7 +178,7 @@ internal sealed class LeaseTable : Table
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
         // The leader's record is the first one, and then the leases follow in the order of their ids.
-        if (!LeasesView.TryRead(record, out LeaderSpan leader, out KvLease? lease) || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored))
+        if (!LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease) || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored))
         {
             return false;
         }
@@ -198,11 +197,11 @@ internal sealed class LeaseTable : Table
         return true;
     }
 
-    private KvLease Place(KvLease lease)
+    private KvLease Enqueue(KvLease lease)
     {
-        KvLease placed = lease with { PlaceMs = _leader.EndOf(lease) };
-        _order.Add((placed.PlaceMs, placed.Id));
-        return placed;
+        KvLease queued = lease with { QueuedExpiryMs = _leader.EndOf(lease) };
+        _order.Add((queued.QueuedExpiryMs, queued.Id));
+        return queued;
     }
 
     private void Put(KvLease lease)
@@ -215,7 +214,7 @@ internal sealed class LeaseTable : Table
 
 /// <summary>When the leader of a term extended all leases.</summary>
 /// <param name="KeepsTimeLeft">False before rules version 4: then every lease got its whole time to live again.</param>
-internal readonly record struct LeaderSpan(long Term, long RenewedMs, bool KeepsTimeLeft = false)
+internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
     /// <summary>How long a holder has to reconnect, in milliseconds, unless its time to live is shorter.</summary>
     internal const long GraceMs = 10_000;
@@ -241,9 +240,9 @@ public sealed class LeasesView : TableView
     private const int RecordBytes = 48;
 
     private readonly ImmutableSortedDictionary<long, KvLease> _leases;
-    private readonly LeaderSpan _leader;
+    private readonly LeaseExtension _leader;
 
-    internal LeasesView(ImmutableSortedDictionary<long, KvLease> leases, LeaderSpan leader, UInt128 sum)
+    internal LeasesView(ImmutableSortedDictionary<long, KvLease> leases, LeaseExtension leader, UInt128 sum)
     {
         _leases = leases;
         _leader = leader;
@@ -251,7 +250,7 @@ public sealed class LeasesView : TableView
     }
 
     /// <summary>What a lease counts towards the quota: about what it takes in memory, which is more than its record.</summary>
-    internal const int StoredBytesOfOne = 256;
+    internal const int StoredBytesEach = 256;
 
     /// <summary>All leases, in the order of their ids.</summary>
     public IEnumerable<KvLease> All => _leases.Values;
@@ -262,7 +261,7 @@ public sealed class LeasesView : TableView
 
     internal override long Count => _leases.Count + (_leader.Term > 0 ? 1 : 0);
 
-    /// <summary>The lease with that id, or null.</summary>
+    /// <summary>The lease with that id; null if there is none.</summary>
     public KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
     /// <summary>The cluster time at which a lease ends, unless it is renewed again.</summary>
@@ -293,7 +292,7 @@ public sealed class LeasesView : TableView
 
     /// <summary>Reads a record: a lease, or the leader's if <paramref name="lease"/> is null.</summary>
     /// <returns>False if it is neither.</returns>
-    internal static bool TryRead(ReadOnlySpan<byte> record, out LeaderSpan leader, out KvLease? lease)
+    internal static bool TryRead(ReadOnlySpan<byte> record, out LeaseExtension leader, out KvLease? lease)
     {
         leader = default;
         lease = null;
@@ -310,7 +309,7 @@ public sealed class LeasesView : TableView
         long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
         if (id == 0)
         {
-            leader = new LeaderSpan(number, renewedMs, KeepsTimeLeft: kind == 1);
+            leader = new LeaseExtension(number, renewedMs, KeepsTimeLeft: kind == 1);
             return number > 0 && renewedMs >= 0 && kind is 0 or 1 && settledUpTo == 0 && owner == 0;
         }
 

@@ -4,13 +4,13 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Somebody who holds a lock or waits for it.</summary>
+/// <summary>A client that holds a lock or waits for it.</summary>
 /// <param name="Name">The lock's name.</param>
-/// <param name="Owner">What the claimant calls itself; may be empty.</param>
+/// <param name="Owner">A name that the client chooses; may be empty.</param>
 /// <param name="Lease">The lease whose end also ends the claim.</param>
-/// <param name="Ticket">The last request for this claim: a number above 0 that its sender has chosen. Negative if that request alone was told the token; 0 if
-/// several were, so that none of them can give the lock back when it leaves.</param>
-/// <param name="Token">The revision at which it got the lock; 0 while it waits. Each holder's token is higher than that of the one before.</param>
+/// <param name="Ticket">The id of the last request for this claim. It is negated if only that request got the token. It is 0 if several did, so that none of
+/// them releases the lock when it is cancelled.</param>
+/// <param name="Token">The fencing token: the revision at which the claim acquired the lock; 0 while it waits. It rises with each holder.</param>
 /// <remarks>
 /// A record in a snapshot:
 /// <code>
@@ -53,7 +53,7 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
         return record;
     }
 
-    /// <summary>Reads a record; null if it is none.</summary>
+    /// <summary>Reads a record; null if it is invalid.</summary>
     internal static LockClaim? Read(ReadOnlySpan<byte> record)
     {
         long nameBytes = record.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(record[24..]);

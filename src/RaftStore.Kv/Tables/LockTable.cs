@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All locks that somebody holds. Each is a queue of claims: the first one holds the lock, the others wait. A claim ends with its lease.</summary>
+/// <summary>All locks that are held. Each is a queue of claims: the first one holds the lock, the others wait. A claim ends with its lease.</summary>
 internal sealed class LockTable : Table
 {
     private readonly SortedDictionary<string, long> _leaseByOwner = new(StringComparer.Ordinal);
@@ -131,7 +131,7 @@ public sealed class LocksView : TableView
 
     internal override long Count => _nameByLease.Count;
 
-    /// <summary>Who holds a lock, or null.</summary>
+    /// <summary>The claim that holds a lock; null if the lock is free.</summary>
     public LockClaim? Holder(string name) => _locks.GetValueOrDefault(name)?.Holder;
 
     /// <summary>How many claims wait for a lock.</summary>

@@ -7,8 +7,8 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A user who has logged in with a password, and has got a token for it.</summary>
 /// <param name="Hash">The token's hash.</param>
 /// <param name="Account">The user's number.</param>
-/// <param name="SecretRevision">That of the password; see <see cref="AuthAccount"/>.</param>
-/// <param name="ExpiresMs">When the token ends, in milliseconds since 1970.</param>
+/// <param name="SecretRevision">The revision of the user's password; see <see cref="AuthAccount"/>.</param>
+/// <param name="ExpiresMs">When the token expires, in milliseconds since 1970.</param>
 public readonly record struct Login(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
 {
     /// <summary>False if no login can have these numbers.</summary>
@@ -18,7 +18,7 @@ public readonly record struct Login(UInt128 Hash, long Account, long SecretRevis
 /// <summary>All logins that have not ended.</summary>
 internal sealed class LoginTable : Table
 {
-    /// <summary>Maximum number of logins of one user. A further one ends that which would end first.</summary>
+    /// <summary>Maximum number of logins of one user. One more replaces the login that expires first.</summary>
     internal const int MaxCount = 1000;
 
     private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
@@ -28,7 +28,7 @@ internal sealed class LoginTable : Table
     private LoginsView? _view;
 
     /// <inheritdoc/>
-    internal override long StoredBytes => (long)_logins.Count * LoginsView.StoredBytesOfOne;
+    internal override long StoredBytes => (long)_logins.Count * LoginsView.StoredBytesEach;
 
     internal override TableView Freeze() => _view ??= new LoginsView(_logins, _sum);
 
@@ -45,7 +45,7 @@ internal sealed class LoginTable : Table
         _view = null;
     }
 
-    /// <summary>Adds a login, and removes those that are over.</summary>
+    /// <summary>Adds a login, and removes expired ones.</summary>
     /// <param name="nowMs">The time of the login, in milliseconds since 1970.</param>
     internal void Add(Login login, long nowMs)
     {
@@ -115,7 +115,7 @@ internal sealed class LoginTable : Table
 public sealed class LoginsView : TableView
 {
     /// <summary>What a login counts towards the quota: about what it takes in memory.</summary>
-    internal const int StoredBytesOfOne = 256;
+    internal const int StoredBytesEach = 256;
 
     private const int RecordBytes = 40;
 

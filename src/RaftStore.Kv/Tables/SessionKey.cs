@@ -2,8 +2,8 @@ using System.Globalization;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>An idempotency key that belongs to a session: <c>SESSION.SEQUENCE</c>, both whole numbers above 0. Its write is carried out once or not at all,
-/// however late a repetition arrives: once the result is forgotten, or the session has ended, the key is refused.</summary>
+/// <summary>An idempotency key that belongs to a session: <c>SESSION.SEQUENCE</c>, both whole numbers above 0. Its write is executed once or not at all,
+/// however late a retry arrives: once the result is forgotten, or the session has ended, the key is refused.</summary>
 /// <param name="Session">The id of the lease that serves as the session.</param>
 /// <param name="Sequence">Numbers the session's writes.</param>
 public readonly record struct SessionKey(long Session, long Sequence)

@@ -10,7 +10,7 @@ internal sealed class SettingsTable : Table
     // The last setting restored from a snapshot.
     private int _restored;
 
-    /// <summary>The settings in force; only an entry changes them.</summary>
+    /// <summary>The active settings; only an entry changes them.</summary>
     internal KvLimits Limits
     {
         get;
@@ -45,7 +45,7 @@ internal sealed class SettingsTable : Table
         }
 
         Limits = setting.Change(Limits, value);
-        return Limits.AreSane;
+        return Limits.AreValid;
     }
 }
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>One kind of replicated data other than keys, with its own hash and its own section in snapshots. <see cref="TableSet"/> lists all tables.
-/// Applying thread.</summary>
+/// <summary>One kind of replicated data other than keys, with its own hash and its own section in snapshots. <see cref="TableSet"/> lists all tables. Apply
+/// thread only.</summary>
 internal abstract class Table
 {
     /// <summary>Bytes that its records take in a snapshot, each with <see cref="TableView.RecordHeaderBytes"/>. They count towards the quota

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All tables: the data that the state holds in addition to keys. Applying thread.</summary>
+/// <summary>All tables: the data that the state holds in addition to keys. Apply thread only.</summary>
 internal sealed class TableSet
 {
     private readonly Table[] _tables;

@@ -23,8 +23,7 @@ internal sealed class TableViews : IEquatable<TableViews>
     /// <summary>In the order of <see cref="TableSet"/>.</summary>
     internal TableView[] All { get; }
 
-    /// <summary>Those that hold something. Hashes and snapshots leave the others out, so that a version with a new table has the same ones as the version
-    /// before.</summary>
+    /// <summary>The tables that are not empty. Hashes and snapshots omit the others, so that adding a table changes neither.</summary>
     internal IEnumerable<TableView> Filled => All.Where(table => table.Count > 0);
 
     /// <summary>A hash over the hashes of all filled tables.</summary>

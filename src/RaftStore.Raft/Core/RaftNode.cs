@@ -6,8 +6,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Core;
 
-/// <summary>The consensus core of one member: inputs go in, one ordered batch of work comes out. It does no I/O, starts no thread and reads no clock,
-/// so its inputs and its seed decide the run. One thread at a time.</summary>
+/// <summary>The consensus core of one member: inputs go in, one ordered batch of work comes out. It does no I/O, starts no thread and reads no clock, so its
+/// inputs and its seed decide the run. Not thread-safe.</summary>
 public sealed partial class RaftNode
 {
     private readonly CoreState _state;
@@ -38,18 +38,18 @@ public sealed partial class RaftNode
         if (nowMs >= _state.NowMs)
         {
             _state.NowMs = nowMs;
-            GoOnAs(_role.Tick());
+            Become(_role.Tick());
         }
     }
 
-    /// <summary>Handles a message. A message that makes no sense (another receiver, misaligned batches, an impossible term) is dropped.</summary>
+    /// <summary>Handles a message. An invalid message (another receiver, misaligned batches, an impossible term) is dropped.</summary>
     /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="TermGuard"/> decides whether the message counts, since two
     /// nodes may know different configurations for a while.</remarks>
     /// <exception cref="LostEntriesException">The leader knows of entries that this node acknowledged but no longer has.</exception>
     /// <exception cref="RaftInvariantException">A safety rule is broken.</exception>
     public void Step(Message message)
     {
-        if (message.To != Id || message.From == Id || message.From.IsNone || !MessageChecks.IsSane(message) || !_termGuard.MayHear(message, _role))
+        if (message.To != Id || message.From == Id || message.From.IsNone || !MessageChecks.IsValid(message) || !_termGuard.MayReceive(message, _role))
         {
             _state.DroppedMessages++;
             return;
@@ -58,7 +58,7 @@ public sealed partial class RaftNode
         switch (message)
         {
             case PreVoteRequest request:
-                VoteRules.Answer(request, _state, mayGrant: !_role.IsInContactWithLeader && _termGuard.IsCredible(request, _role));
+                VoteRules.Respond(request, _state, mayGrant: !_role.IsInContactWithLeader && _termGuard.IsPlausible(request, _role));
                 return;
             case VoteRequest { IsTransfer: false } request when request.Term > Term && _role.IsInContactWithLeader:
                 // Thesis §4.2.3: while there is a leader, a node that cannot hear it changes neither terms nor votes.
@@ -66,7 +66,7 @@ public sealed partial class RaftNode
             case PreVoteResponse { VoteGranted: true } response:
                 if (response.Term == Term + 1)
                 {
-                    GoOnAs(_role.Step(response));
+                    Become(_role.Step(response));
                 }
 
                 return;
@@ -74,11 +74,11 @@ public sealed partial class RaftNode
 
         if (message.Term < Term)
         {
-            StaleMessages.Answer(message, _state);
+            StaleMessages.Respond(message, _state);
             return;
         }
 
-        if (!_termGuard.Believes(message, _role))
+        if (!_termGuard.TryAcceptTerm(message, _role))
         {
             _state.DroppedMessages++;
             return;
@@ -118,20 +118,20 @@ public sealed partial class RaftNode
 
     /// <summary>Changes the members, if this node leads. Voters change through a joint configuration. Once that has committed, this leader or a later one
     /// ends it without being asked (thesis §4.3).</summary>
-    /// <returns>What became of it. If appended, the change is done once that entry has committed and no joint configuration is in force. Until then a
+    /// <returns>Whether the change started. If appended, the change is done once that entry has committed and no joint configuration is active. Until then a
     /// new leader may undo it.</returns>
     public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
 
-    /// <summary>Hands leadership to another voter (thesis §3.10). Meanwhile proposals are refused. It ends when another node leads, or after a
-    /// lower election timeout; then this node leads again.</summary>
+    /// <summary>Transfers leadership to another voter (thesis §3.10). Meanwhile proposals are refused. It ends when another node leads, or after a minimum
+    /// election timeout; then this node accepts proposals again.</summary>
     /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the one with the longest log.</param>
     public TransferStatus TransferLeadership(NodeId target) => _role.TransferLeadership(target);
 
-    /// <summary>Asks for the index that a linearizable read must wait for; a follower forwards the question to the leader. A later <see cref="Ready"/>
-    /// reports success or failure.</summary>
+    /// <summary>Asks for the index that a linearizable read must wait for; a follower forwards the request to the leader. A later <see cref="Ready"/> reports
+    /// success or failure.</summary>
     public void ReadIndex(ReadId id) => _role.ReadIndex(id);
 
-    /// <summary>Takes a commit index that arrived with a message of the caller's own protocol. It counts if it comes from the leader of this term.</summary>
+    /// <summary>Learns a commit index from a message of the caller's own protocol. It counts only if the sender is the leader of this term.</summary>
     public void LearnCommit(Message carrier, long commitIndex)
     {
         if (_role is Follower follower && (carrier.From, carrier.Term) == (follower.LeaderId, Term))
@@ -147,7 +147,7 @@ public sealed partial class RaftNode
         _role.PrepareReady();
         output.Seal(CommitIndex, _state.NowMs);
         _role.FinishReady();
-        return output.HandOut();
+        return output.Take();
     }
 
     /// <summary>The next committed batch after an entry, which may not be durable here yet. Null if there is none. Applying takes time, so it is not part
@@ -165,16 +165,17 @@ public sealed partial class RaftNode
     public void Persisted(PersistToken token)
     {
         _state.Persisted(token);
-        GoOnAs(_role.Persisted());
+        Become(_role.Persisted());
     }
 
-    /// <summary>What this node has room for. If room is short, it hands its leadership to a voter with more, and lets others campaign first.</summary>
+    /// <summary>Whether this node has log space and memory left. A node without capacity transfers leadership to a voter that has some, and lets others
+    /// campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
     /// <summary>Why this node last stopped leading; has no meaning while it leads.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;
 
-    /// <summary>False if too few voters have room in their logs, so that proposals to this leader might never commit.</summary>
+    /// <summary>False if too few voters have log space, so that proposals to this leader might never commit.</summary>
     public bool HasCapacityOnMajority => _role is not Leader leader || leader.HasCapacityOnMajority;
 
     /// <summary>Call this when the connection to a peer broke or is new. Messages in flight are lost, so the peer is probed again.</summary>
@@ -186,19 +187,19 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Call this when this node's state is wrong but its log is right. From now on it votes and replicates, but does not lead.</summary>
+    /// <summary>Call this when the state machine is corrupt but the log is intact. The node keeps voting and replicating, but does not lead.</summary>
     public void ForbidLeading()
     {
         _state.MayLead = false;
         _state.StepDownReason = StepDownReason.StateCorrupt;
-        GoOnAs(_role.Kind == RaftRole.Follower ? _role : new Follower(_state));
+        Become(_role.Kind == RaftRole.Follower ? _role : new Follower(_state));
     }
 
-    /// <summary>Call this when this node's state is right again. It may then campaign and lead as usual.</summary>
+    /// <summary>Call this when the state machine is repaired. The node may campaign and lead again.</summary>
     public void AllowLeading() => _state.MayLead = true;
 
-    /// <summary>While true, nothing is handed out to be applied. The node keeps voting and replicating while it fetches another state to replace its
-    /// own.</summary>
+    /// <summary>While true, <see cref="NextToApply"/> returns nothing. The node keeps voting and replicating while it fetches a snapshot to replace its
+    /// state.</summary>
     public bool IsApplyPaused
     {
         get => _state.IsApplyPaused;
@@ -210,10 +211,10 @@ public sealed partial class RaftNode
     /// <exception cref="RaftInvariantException">It ends before the applied state, beyond the committed entries, or inside a batch.</exception>
     public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
 
-    /// <summary>Takes the entries that <see cref="Ready.LogFetchRequests"/> asked for, or the answer that they are gone.</summary>
+    /// <summary>Delivers the result of one of the <see cref="Ready.LogFetchRequests"/>.</summary>
     public void LogFetched(LogFetchResponse fetched) => (_role as Leader)?.LogFetched(fetched);
 
-    /// <summary>Call this when the transfer of a snapshot to that peer has ended: the peer answered with the whole length, or the sender gave up. The peer is
+    /// <summary>Call this when the transfer of a snapshot to that peer has ended: the peer responded with the whole length, or the sender gave up. The peer is
     /// probed for what it needs next. A later heartbeat response would show the same; this saves waiting for it.</summary>
     public void SnapshotSendingEnded(NodeId peer)
     {
@@ -236,8 +237,8 @@ public sealed partial class RaftNode
         bool wasReset = _state.Install(snapshot);
         if (wasReset && _role is PreCandidate or Candidate)
         {
-            // The campaign asked the voters of a configuration that is no longer in force.
-            GoOnAs(new Follower(_state));
+            // The campaign asked the voters of a configuration that is no longer active.
+            Become(new Follower(_state));
         }
 
         Invariant.Check(!wasReset || _role.Kind != RaftRole.Leader,
@@ -256,26 +257,26 @@ public sealed partial class RaftNode
         switch (message)
         {
             case VoteRequest request:
-                if (VoteRules.Answer(request, _state))
+                if (VoteRules.Respond(request, _state))
                 {
                     // Figure 2, rules for followers: granting a vote restarts the election timeout.
                     _state.Election.Reset();
                     if (_role.Kind != RaftRole.Follower)
                     {
-                        GoOnAs(new Follower(_state));
+                        Become(new Follower(_state));
                     }
                 }
 
                 return;
             case TimeoutNow when _role.LeaderId != message.From:
-                // Only the leader that this node follows hands over to it, once this node has acknowledged its whole log.
+                // Only the leader that this node follows may transfer leadership to it, once this node has acknowledged its whole log.
                 _state.DroppedMessages++;
                 return;
             case AppendEntries or Heartbeat or Protocol.InstallSnapshot or TimeoutNow:
                 // Figure 2, rules for candidates: only the leader of the term sends these.
                 if (_role is PreCandidate or Candidate)
                 {
-                    GoOnAs(new Follower(_state));
+                    Become(new Follower(_state));
                 }
 
                 if (_role is not Follower follower || !follower.HeardFrom(message.From))
@@ -287,7 +288,7 @@ public sealed partial class RaftNode
                 break;
         }
 
-        GoOnAs(_role.Step(message));
+        Become(_role.Step(message));
     }
 
     // Figure 2, rules for all servers: a higher term makes every node a follower. The running election timeout continues, so that a candidate that
@@ -305,7 +306,7 @@ public sealed partial class RaftNode
         _role.Enter();
     }
 
-    private void GoOnAs(Role next)
+    private void Become(Role next)
     {
         if (next != _role)
         {

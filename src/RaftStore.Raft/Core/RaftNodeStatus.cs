@@ -5,28 +5,28 @@ using RaftStore.Raft.Roles;
 
 namespace RaftStore.Raft.Core;
 
-/// <content>What a member of a cluster shows of itself.</content>
+/// <content>The node's status.</content>
 public sealed partial class RaftNode
 {
-    /// <summary>This node.</summary>
+    /// <summary>This node's member id.</summary>
     public NodeId Id => _state.Id;
 
-    /// <summary>Its role in <see cref="Term"/>.</summary>
+    /// <summary>This node's role in <see cref="Term"/>.</summary>
     public RaftRole Role => _role.Kind;
 
-    /// <summary>Its current term.</summary>
+    /// <summary>This node's current term.</summary>
     public long Term => _state.Term;
 
-    /// <summary>The leader of <see cref="Term"/> if this node knows it, otherwise nobody.</summary>
+    /// <summary>The leader of <see cref="Term"/>; <see cref="NodeId.None"/> if it is not known.</summary>
     public NodeId Leader => _role.LeaderId;
 
-    /// <summary>True if <see cref="Leader"/> was heard within the last lower election timeout, or is this node and has its quorum.</summary>
+    /// <summary>True if <see cref="Leader"/> was heard within the last minimum election timeout, or is this node and has its quorum.</summary>
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
     public bool IsEstablishedLeader => _role is Leader { IsEstablished: true };
 
-    /// <summary>The members in force: those of the last configuration in the log, which may be uncommitted.</summary>
+    /// <summary>The active configuration: the last one in the log, which may be uncommitted.</summary>
     public Configuration Configuration => _state.Configuration;
 
     /// <summary>True if that node is a member in a configuration that this node knows, and its removal is not committed.</summary>
@@ -38,7 +38,7 @@ public sealed partial class RaftNode
     /// <summary>The members as of the last applied entry, as a snapshot would record them. They are committed, so they never revert.</summary>
     public Configuration AppliedConfiguration => _state.ConfigurationAt(AppliedIndex);
 
-    /// <summary>The voter that this leader is handing over to; nobody if it is not.</summary>
+    /// <summary>The target of this leader's leadership transfer; <see cref="NodeId.None"/> if there is none.</summary>
     public NodeId TransferTarget => _role is Leader leader ? leader.TransferTarget : NodeId.None;
 
     /// <summary>The last entry known to be committed.</summary>
@@ -62,14 +62,14 @@ public sealed partial class RaftNode
     /// <summary>Bytes of all entries in memory: those that are not applied yet, and those kept for followers.</summary>
     public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
 
-    /// <summary>How many messages were dropped because they made no sense: wrong receiver, not a member, misaligned batches, numbers out of range, or a
-    /// second leader in one term. Late messages do not count.</summary>
+    /// <summary>How many messages were dropped as invalid: wrong receiver, not a member, misaligned batches, numbers out of range, or a second leader in one
+    /// term. Stale messages do not count.</summary>
     public long DroppedMessages => _state.DroppedMessages;
 
     /// <summary>The log in memory, for a simulation that checks rules between two steps.</summary>
     internal RaftLog Log => _state.Log;
 
-    /// <summary>The limits it keeps, for the same simulation.</summary>
+    /// <summary>The node's options, for the same simulation.</summary>
     internal RaftOptions Options => _state.Options;
 
     /// <summary>How the leader sends to each follower, ordered by id; empty on other nodes.</summary>

@@ -6,10 +6,10 @@ namespace RaftStore.Raft.Core;
 /// <summary>Handles messages of an earlier term (Figure 2, receivers, step 1).</summary>
 internal static class StaleMessages
 {
-    /// <summary>Refuses a request, so that its sender learns the new term. Late answers are ignored.</summary>
-    public static void Answer(Message message, CoreState state)
+    /// <summary>Refuses a request, so that its sender learns the new term. Late responses are ignored.</summary>
+    public static void Respond(Message message, CoreState state)
     {
-        Message? answer = message switch
+        Message? response = message switch
         {
             VoteRequest => new VoteResponse(state.Id, message.From, state.Term, false),
             AppendEntries append => new AppendEntriesResponse(state.Id, message.From, state.Term, false, append.PrevLog.Index, 0, EntryId.Zero),
@@ -18,9 +18,9 @@ internal static class StaleMessages
             ReadIndexRequest request => new ReadIndexResponse(state.Id, message.From, state.Term, request.Id, -1),
             _ => null,
         };
-        if (answer is not null)
+        if (response is not null)
         {
-            state.Output.Send(answer);
+            state.Output.Send(response);
         }
     }
 }

@@ -2,8 +2,8 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Log;
 
-/// <summary>The configuration in force, and those at every entry that may still be truncated or go into a snapshot. A configuration takes effect with
-/// its entry, committed or not (thesis §4.1).</summary>
+/// <summary>The active configuration, and those at every entry that may still be truncated or go into a snapshot. A configuration takes effect with its entry,
+/// committed or not (thesis §4.1).</summary>
 /// <remarks>Within a state: indexes rise strictly; the first is that of the newest configuration at or before the applied entry.</remarks>
 internal sealed class ConfigurationLog
 {
@@ -12,20 +12,20 @@ internal sealed class ConfigurationLog
     // A node that joins is told the current members, and then receives old entries with earlier ones.
     private readonly Configuration _first;
 
-    /// <summary>Starts with the configuration in force after entry <paramref name="index"/>.</summary>
+    /// <summary>Starts with the active configuration after entry <paramref name="index"/>.</summary>
     public ConfigurationLog(long index, Configuration configuration)
     {
         _first = configuration;
         _entries.Add((index, configuration));
     }
 
-    /// <summary>The configuration in force.</summary>
+    /// <summary>The active configuration.</summary>
     public Configuration Current => _entries[^1].Configuration;
 
-    /// <summary>The index of the entry, snapshot or founding that it came from.</summary>
+    /// <summary>The index of the entry or snapshot that holds <see cref="Current"/>; 0 for the initial configuration.</summary>
     public long CurrentIndex => _entries[^1].Index;
 
-    /// <summary>True if <paramref name="id"/> is a member in any of them, or was in the first one.</summary>
+    /// <summary>True if <paramref name="id"/> is a member of any retained configuration, or of the first one.</summary>
     public bool Knows(NodeId id)
     {
         foreach ((_, Configuration configuration) in _entries)
@@ -39,14 +39,14 @@ internal sealed class ConfigurationLog
         return _first.IsMember(id);
     }
 
-    /// <summary>The configuration in force after that entry, which must not be below the applied one.</summary>
+    /// <summary>The active configuration after that entry, which must not be below the applied one.</summary>
     public Configuration At(long index)
     {
-        for (int place = _entries.Count - 1; place > 0; place--)
+        for (int position = _entries.Count - 1; position > 0; position--)
         {
-            if (_entries[place].Index <= index)
+            if (_entries[position].Index <= index)
             {
-                return _entries[place].Configuration;
+                return _entries[position].Configuration;
             }
         }
 

@@ -23,8 +23,8 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// <summary>True if the newest hard state given to the disk is durable.</summary>
     public bool IsHardStateDurable => _lastCompleted >= HardStateToken.Value;
 
-    /// <summary>Since when the disk has finished nothing although requests are outstanding, in monotonic milliseconds; -1 if there are none.</summary>
-    public long SilentSinceMs => _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
+    /// <summary>Since when the disk has made no progress on outstanding requests, in monotonic milliseconds; -1 if there are none.</summary>
+    public long StalledSinceMs => _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
 
     /// <summary>Records that a request went to the disk. Once that is done, the log on disk ends in <paramref name="lastIndex"/>.</summary>
     public PersistToken Requested(long lastIndex, bool withHardState, long nowMs)

@@ -19,13 +19,13 @@ public enum EntryKind : byte
 /// <summary>One entry in a batch; the span points into the batch's bytes.</summary>
 public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> payload)
 {
-    /// <summary>Its index and term.</summary>
+    /// <summary>The entry's index and term.</summary>
     public EntryId Id { get; } = id;
 
-    /// <summary>Its kind.</summary>
+    /// <summary>What the payload is.</summary>
     public EntryKind Kind { get; } = kind;
 
-    /// <summary>Its command; valid as long as the batch.</summary>
+    /// <summary>The entry's bytes; valid as long as the batch.</summary>
     public ReadOnlySpan<byte> Payload { get; } = payload;
 }
 
@@ -78,34 +78,34 @@ public sealed class EntryBatch
     /// <summary>The batch as it is written and sent.</summary>
     public ReadOnlyMemory<byte> Bytes { get; }
 
-    /// <summary>The checksum in its first four bytes.</summary>
+    /// <summary>The CRC-32C in the batch's first four bytes.</summary>
     public uint Crc { get; }
 
-    /// <summary>How many entries it holds.</summary>
+    /// <summary>The number of entries; at least 1.</summary>
     public int Count { get; }
 
-    /// <summary>The index of its first entry.</summary>
+    /// <summary>The index of the first entry.</summary>
     public long FirstIndex { get; }
 
-    /// <summary>The term of all its entries.</summary>
+    /// <summary>The term of all entries in the batch.</summary>
     public long Term { get; }
 
     /// <summary>Cluster time when the batch was sealed, in milliseconds; never less than that of the batch before it.</summary>
     public long ClusterTimeMs { get; }
 
-    /// <summary>The index of its last entry.</summary>
+    /// <summary>The index of the last entry.</summary>
     public long LastIndex => FirstIndex + Count - 1;
 
-    /// <summary>The kind of its first entry. A configuration is alone in its batch.</summary>
+    /// <summary>The kind of the first entry. A configuration is alone in its batch.</summary>
     public EntryKind Kind => (EntryKind)Bytes.Span[HeaderBytes + sizeof(uint)];
 
-    /// <summary>Its last entry.</summary>
+    /// <summary>The index and term of the last entry.</summary>
     public EntryId Last => new(LastIndex, Term);
 
-    /// <summary>The range of its entries.</summary>
+    /// <summary>The first and last index, and the term.</summary>
     public EntryRange Range => new(FirstIndex, Last);
 
-    /// <summary>Its length in bytes.</summary>
+    /// <summary>The encoded length, including the header.</summary>
     public int LengthBytes => Bytes.Length;
 
     /// <summary>Seals entries of one kind into a batch; the payloads are copied.</summary>
@@ -113,13 +113,13 @@ public sealed class EntryBatch
     /// <param name="clusterTimeMs">Cluster time in milliseconds.</param>
     /// <param name="kind">The kind of every entry.</param>
     /// <param name="payloads">At least one.</param>
-    /// <param name="mostBytes">Takes only the first payloads that fit a batch of this size, but at least one; <see cref="Count"/> tells how many.</param>
-    public static EntryBatch Seal(EntryId first, long clusterTimeMs, EntryKind kind, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int mostBytes = int.MaxValue)
+    /// <param name="maxBytes">Takes only the first payloads that fit a batch of this size, but at least one; <see cref="Count"/> tells how many.</param>
+    public static EntryBatch Seal(EntryId first, long clusterTimeMs, EntryKind kind, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int maxBytes = int.MaxValue)
     {
         Invariant.Check(payloads.Length > 0 && first.Index > 0 && first.Term > 0, $"a batch cannot have {payloads.Length} entries at {first}");
         int length = HeaderBytes;
         int count = 0;
-        while (count < payloads.Length && (count == 0 || length + EntryHeaderBytes + payloads[count].Length <= mostBytes))
+        while (count < payloads.Length && (count == 0 || length + EntryHeaderBytes + payloads[count].Length <= maxBytes))
         {
             length += EntryHeaderBytes + payloads[count].Length;
             count++;
@@ -218,9 +218,9 @@ public sealed class EntryBatch
         long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(span[16..]);
         long term = BinaryPrimitives.ReadInt64LittleEndian(span[24..]);
         long clusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(span[32..]);
-        bool sane = count > 0 && count <= span.Length / EntryHeaderBytes && firstIndex > 0 && firstIndex <= long.MaxValue - count && term > 0
+        bool isValid = count > 0 && count <= span.Length / EntryHeaderBytes && firstIndex > 0 && firstIndex <= long.MaxValue - count && term > 0
             && clusterTimeMs >= 0;
-        return sane ? null : $"the batch claims {count} entries from index {firstIndex} in term {term} at {clusterTimeMs} ms";
+        return isValid ? null : $"the batch claims {count} entries from index {firstIndex} in term {term} at {clusterTimeMs} ms";
     }
 
     private static string? CheckEntries(ReadOnlySpan<byte> span)

@@ -1,6 +1,6 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>Asks for entries that a follower lacks and that are no longer in memory. The log on disk may have them.</summary>
+/// <summary>A request to read entries from the log on disk, for a follower that needs ones which are no longer in memory.</summary>
 /// <param name="Follower">The follower that needs them.</param>
 /// <param name="Term">The term in which this node leads.</param>
 /// <param name="NotAfter">Start after the last entry whose index and term do not exceed these.</param>
@@ -8,8 +8,8 @@ namespace RaftStore.Raft.Log;
 /// <param name="MaxBytes">Maximum bytes of entries; a larger batch comes alone.</param>
 public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryId NotAfter, long UpTo, int MaxBytes);
 
-/// <summary>The answer to a <see cref="LogFetchRequest"/>.</summary>
-/// <param name="Request">The request it answers.</param>
+/// <summary>The response to a <see cref="LogFetchRequest"/>.</summary>
+/// <param name="Request">The request that this responds to.</param>
 /// <param name="Before">The entry before the first batch; null if the log on disk no longer reaches back that far.</param>
 /// <param name="Batches">Consecutive batches of this node's own log; empty if <paramref name="Before"/> is null.</param>
 /// <param name="LogBaseIndex">The log on disk can be read after this entry. A snapshot must reach at least this far to help the follower.</param>

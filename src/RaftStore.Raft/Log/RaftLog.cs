@@ -9,7 +9,7 @@ namespace RaftStore.Raft.Log;
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that all followers have are kept too, for a change of leader, in one of this many parts of the window.</summary>
+    /// <summary>Entries that all followers have may fill 1/32 of the catch-up window. They are kept for a change of leader.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -53,7 +53,7 @@ internal sealed class RaftLog
     public long AppliedBytes => _appliedBytes;
 
     /// <summary>The batch at that position; 0 is the oldest in memory.</summary>
-    public EntryBatch this[int place] => _ring[(_head + place) & (_ring.Length - 1)];
+    public EntryBatch this[int position] => _ring[(_head + position) & (_ring.Length - 1)];
 
     /// <summary>The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before it. The index must be
     /// after <see cref="Base"/>.</summary>
@@ -147,11 +147,11 @@ internal sealed class RaftLog
     public void TruncateFrom(long index)
     {
         Invariant.Check(index > AppliedIndex, $"entries from {index} onwards cannot be removed: {AppliedIndex} is applied");
-        int place = PositionOf(index);
+        int position = PositionOf(index);
         Invariant.Check(
-            place < Count && this[place].FirstIndex == index,
+            position < Count && this[position].FirstIndex == index,
             $"entries from {index} onwards cannot be removed: no batch begins there, and the log ends in {Last}");
-        while (Count > place)
+        while (Count > position)
         {
             Count--;
             int slot = (_head + Count) & (_ring.Length - 1);
@@ -165,9 +165,9 @@ internal sealed class RaftLog
     public void ApplyTo(long index)
     {
         Invariant.Check(index > AppliedIndex && index <= Last.Index, $"cannot apply up to {index}: {AppliedIndex} is applied, and the log ends in {Last}");
-        for (int place = PositionOf(AppliedIndex + 1); place < Count && this[place].LastIndex <= index; place++)
+        for (int position = PositionOf(AppliedIndex + 1); position < Count && this[position].LastIndex <= index; position++)
         {
-            EntryBatch batch = this[place];
+            EntryBatch batch = this[position];
             UnappliedBytes -= batch.LengthBytes;
             _appliedBytes += batch.LengthBytes;
             AppliedIndex = batch.LastIndex;
@@ -176,7 +176,8 @@ internal sealed class RaftLog
         Invariant.Check(AppliedIndex == index, $"cannot apply up to {index}: the batch ends in {AppliedIndex}");
     }
 
-    /// <summary>Evicts the oldest applied batches beyond the catch-up window, if the log on disk has them: from there followers get them later.</summary>
+    /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches go, because followers may need them from the disk
+    /// later.</summary>
     /// <param name="durableIndex">The last entry that the log on disk has.</param>
     /// <param name="replicatedIndex">The last entry that no follower needs any more. Up to there, only a small part of the window is used: memory that
     /// is kept for long survives the young collections, and costs several times its size.</param>
@@ -218,9 +219,9 @@ internal sealed class RaftLog
     private void Grow()
     {
         var larger = new EntryBatch[_ring.Length * 2];
-        for (int place = 0; place < Count; place++)
+        for (int position = 0; position < Count; position++)
         {
-            larger[place] = this[place];
+            larger[position] = this[position];
         }
 
         _ring = larger;

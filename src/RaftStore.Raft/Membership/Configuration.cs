@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Raft.Membership;
 
-/// <summary>Who belongs to the cluster and who votes. Immutable. A configuration takes effect when it is appended to the log, not when it commits
-/// (thesis §4.1), and ends if its entry is truncated.</summary>
+/// <summary>The members of the cluster, and which of them vote. Immutable. A configuration takes effect when it is appended to the log, not when it commits
+/// (thesis §4.1), and reverts if its entry is truncated.</summary>
 /// <remarks>
 /// Members are voters or learners. While voters change, the configuration is <em>joint</em> (thesis §4.3): every decision needs a majority of
 /// <see cref="VoterIds"/> and one of <see cref="OutgoingIds"/>, the voters before the change.
@@ -12,7 +12,7 @@ public sealed class Configuration
 {
     private readonly ImmutableArray<NodeId> _ids;
 
-    /// <summary>Creates a configuration with voters only, as at the founding of a cluster.</summary>
+    /// <summary>Creates a configuration with voters only, as at bootstrap.</summary>
     /// <exception cref="ArgumentException">There is no voter, an id is 0, or an id or name occurs twice.</exception>
     public Configuration(IEnumerable<Member> voters)
         : this([.. voters], [], [], NodeId.None)
@@ -81,7 +81,7 @@ public sealed class Configuration
     public bool WasRemoved(NodeId id) => !id.IsNone && id < NextId && !IsMember(id);
 
     /// <summary>The member with that id, or null.</summary>
-    public Member? Find(NodeId id) => _ids.BinarySearch(id) is >= 0 and int place ? Members[place] : null;
+    public Member? Find(NodeId id) => _ids.BinarySearch(id) is >= 0 and int position ? Members[position] : null;
 
     /// <summary>This configuration plus one learner, which takes the next id.</summary>
     internal Configuration WithLearner(Member learner)
@@ -127,21 +127,21 @@ public sealed class Configuration
             throw new ArgumentException("A configuration needs at least one voter, and every member an id above 0.");
         }
 
-        for (int place = 1; place < _ids.Length; place++)
+        for (int position = 1; position < _ids.Length; position++)
         {
-            if (_ids[place] == _ids[place - 1])
+            if (_ids[position] == _ids[position - 1])
             {
-                throw new ArgumentException($"Member {_ids[place]} occurs twice.");
+                throw new ArgumentException($"Member {_ids[position]} occurs twice.");
             }
         }
 
         // A leaving member may have passed its name to its replacement.
         Member[] byName = [.. Voters.Concat(Learners).OrderBy(member => member.Name, StringComparer.Ordinal).ThenBy(member => member.Id)];
-        for (int place = 1; place < byName.Length; place++)
+        for (int position = 1; position < byName.Length; position++)
         {
-            if (byName[place].Name == byName[place - 1].Name && byName[place].Replaces != byName[place - 1].Id)
+            if (byName[position].Name == byName[position - 1].Name && byName[position].Replaces != byName[position - 1].Id)
             {
-                throw new ArgumentException($"The name {byName[place].Name} occurs twice.");
+                throw new ArgumentException($"The name {byName[position].Name} occurs twice.");
             }
         }
     }

@@ -14,7 +14,7 @@ namespace RaftStore.Raft.Membership;
 ///  4  u32  the next id
 ///  8  the members in order of their ids, each:
 ///      0  u32  id
-///      4  u8   1 votes | 2 voted before the change that is under way | 4 is promoted by itself; 0 for a learner that is not
+///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote; 0 for any other learner
 ///      5  u32  id of the member it replaces, or 0
 ///      9  u64  instance, or 0
 ///     17  three texts: name, peer address, client address, each u16 length in bytes | UTF-8
@@ -23,7 +23,7 @@ namespace RaftStore.Raft.Membership;
 /// </remarks>
 public static class ConfigurationCodec
 {
-    /// <summary>Maximum number of members. A larger number is nonsense, and would only cost every reader time.</summary>
+    /// <summary>Maximum number of members. It bounds the work of decoding untrusted bytes.</summary>
     public const int MaxMembers = 1024;
 
     /// <summary>Maximum length of a name or an address, in characters.</summary>
@@ -110,10 +110,10 @@ public static class ConfigurationCodec
             }
         }
 
-        return bytes.IsEmpty && nextId > last ? TryMake(voters, outgoing, learners, nextId) : null;
+        return bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId) : null;
     }
 
-    private static Configuration? TryMake(List<Member> voters, List<Member> outgoing, List<Member> learners, NodeId nextId)
+    private static Configuration? TryCreate(List<Member> voters, List<Member> outgoing, List<Member> learners, NodeId nextId)
     {
         try
         {

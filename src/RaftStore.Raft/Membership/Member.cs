@@ -1,8 +1,8 @@
 namespace RaftStore.Raft.Membership;
 
 /// <summary>A member as the replicated configuration describes it.</summary>
-/// <param name="Id">Its id, unique over the life of the cluster.</param>
-/// <param name="Name">Its name, unique in one configuration, except that a learner may have the name of the member it replaces.</param>
+/// <param name="Id">Unique over the life of the cluster.</param>
+/// <param name="Name">Unique in one configuration, except that a learner may have the name of the member it replaces.</param>
 /// <param name="PeerAddress">host:port where peers reach it.</param>
 /// <param name="ClientAddress">URL where clients reach it; empty if not known yet.</param>
 public sealed record Member(NodeId Id, string Name, string PeerAddress, string ClientAddress)

@@ -16,14 +16,14 @@ public sealed record AddLearner(string Name, string PeerAddress, string ClientAd
 public sealed record PromoteLearner(NodeId Id) : MembershipChange;
 
 /// <summary>Removes a member. Its id is never reused.</summary>
-/// <param name="Force">Remove it even if the rest could not commit with the members that answer now.</param>
+/// <param name="Force">Remove it even if the rest could not commit with the members that respond now.</param>
 public sealed record RemoveMember(NodeId Id, bool Force) : MembershipChange;
 
 /// <summary>Changes a member's name or addresses; null leaves a part as it is.</summary>
 /// <param name="Instance">Claims the id for a data directory; refused if another has claimed it.</param>
 public sealed record UpdateMember(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance) : MembershipChange
 {
-    /// <summary>Its new name. A member that was added by its address alone gets a name when it starts.</summary>
+    /// <summary>The new name. A member that was added only by its address gets a name when it starts.</summary>
     public string? Name { get; init; }
 }
 
@@ -33,10 +33,10 @@ public enum MembershipStatus
     /// <summary>Appended to this leader's log; the change is done once it commits.</summary>
     Appended,
 
-    /// <summary>Nothing needs to change.</summary>
+    /// <summary>The configuration is already as requested.</summary>
     Unchanged,
 
-    /// <summary>This node does not lead, or is handing its leadership over.</summary>
+    /// <summary>This node is not the leader, or is transferring leadership.</summary>
     NotLeader,
 
     /// <summary>No entry of this leader's term is committed, so it cannot know whether an earlier change is (thesis §4.1 and its correction of July
@@ -55,13 +55,13 @@ public enum MembershipStatus
     /// <summary>Another data directory has claimed that member's id.</summary>
     ClaimedByAnother,
 
-    /// <summary>It is already a voter.</summary>
+    /// <summary>The member is already a voter.</summary>
     NotALearner,
 
-    /// <summary>It is too far behind, or does not answer.</summary>
+    /// <summary>The learner is too far behind, or does not respond.</summary>
     NotCaughtUp,
 
-    /// <summary>Too few of the remaining voters answer now, or only one of two would remain.</summary>
+    /// <summary>Too few of the remaining voters respond now, or only one of two would remain.</summary>
     WouldLoseQuorum,
 
     /// <summary>No voter would remain.</summary>
@@ -71,7 +71,7 @@ public enum MembershipStatus
     TooManyMembers,
 }
 
-/// <summary>The answer to a request to change the members.</summary>
+/// <summary>The result of a membership change request.</summary>
 /// <param name="Status">Whether the change has started, or why not.</param>
 /// <param name="Member">The member concerned; for an added one its new id.</param>
 /// <param name="Index">The entry that started the change. Set only if appended.</param>

@@ -10,26 +10,26 @@ internal static class MessageChecks
     private const long Highest = 1L << 60;
 
     /// <summary>True if the message is valid in itself, whatever this node's state.</summary>
-    public static bool IsSane(Message message) => IsTerm(message) && message switch
+    public static bool IsValid(Message message) => IsTerm(message) && message switch
     {
         PreVoteRequest request => IsEntry(request.LastLog),
         VoteRequest request => IsEntry(request.LastLog),
         PreVoteResponse or VoteResponse or ReadIndexRequest or TimeoutNow => true,
-        AppendEntries append => IsSane(append),
+        AppendEntries append => IsValid(append),
         AppendEntriesResponse response => IsNumber(response.PrevLogIndex) && IsNumber(response.MatchIndex) && IsEntry(response.Hint),
         Heartbeat heartbeat => IsNumber(heartbeat.LeaderCommit) && IsNumber(heartbeat.ReadRound) && IsNumberOrNone(heartbeat.EchoedStampMs)
             && IsNumber(heartbeat.QuorumAgeMs) && IsNumber(heartbeat.CommitAtEcho),
         HeartbeatResponse response => IsNumber(response.ReadRound) && IsNumberOrNone(response.StampMs) && IsNumber(response.AppliedIndex),
         ReadIndexResponse response => IsNumberOrNone(response.Index),
-        InstallSnapshot chunk => IsSane(chunk),
+        InstallSnapshot chunk => IsValid(chunk),
         InstallSnapshotResponse response => IsEntry(response.LastIncluded) && IsNumber(response.NextOffsetBytes),
         _ => false,
     };
 
-    // Only a node that has never seen a term can speak in term 0, and then only to refuse a pre-vote.
+    // Only a node that has never seen a term can send term 0, and then only to refuse a pre-vote.
     private static bool IsTerm(Message message) => message.Term <= Highest && message.Term >= (message is PreVoteResponse ? 0 : 1);
 
-    private static bool IsSane(AppendEntries append)
+    private static bool IsValid(AppendEntries append)
     {
         if (!IsEntry(append.PrevLog) || append.PrevLog.Term > append.Term || !IsNumber(append.LeaderCommit))
         {
@@ -57,7 +57,7 @@ internal static class MessageChecks
         return previous.Term <= append.Term && IsNumber(previous.Index);
     }
 
-    private static bool IsSane(InstallSnapshot chunk)
+    private static bool IsValid(InstallSnapshot chunk)
     {
         SnapshotMetadata snapshot = chunk.Snapshot;
         return snapshot.LastIncluded.Index > 0 && IsEntry(snapshot.LastIncluded) && snapshot.LastIncluded.Term <= chunk.Term

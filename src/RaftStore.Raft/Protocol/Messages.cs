@@ -14,16 +14,16 @@ public abstract record Message(NodeId From, NodeId To, long Term);
 /// <param name="Term">The term the sender would campaign in: its current term + 1.</param>
 public sealed record PreVoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog) : Message(From, To, Term);
 
-/// <summary>The answer to <see cref="PreVoteRequest"/>.</summary>
+/// <summary>The response to <see cref="PreVoteRequest"/>.</summary>
 /// <param name="Term">When granted, the term that was asked about; when refused, the voter's current term.</param>
 public sealed record PreVoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
 
 /// <summary>RequestVote of Figure 2.</summary>
-/// <param name="IsTransfer">The leader asked for this election (thesis §3.10). It is not a disturbance, so voters answer even if they are in contact
-/// with that leader.</param>
+/// <param name="IsTransfer">The leader asked for this election (thesis §3.10). It is not disruptive, so voters respond even if they are in contact with that
+/// leader.</param>
 public sealed record VoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog, bool IsTransfer = false) : Message(From, To, Term);
 
-/// <summary>The answer to <see cref="VoteRequest"/>; sent only once the vote is durable.</summary>
+/// <summary>The response to <see cref="VoteRequest"/>; sent only once the vote is durable.</summary>
 public sealed record VoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
 
 /// <summary>AppendEntries of Figure 2, for entries and for probing. Heartbeats are a separate message, so that they never queue behind data.</summary>
@@ -33,7 +33,7 @@ public sealed record VoteResponse(NodeId From, NodeId To, long Term, bool VoteGr
 public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId PrevLog, ImmutableArray<EntryBatch> Batches, long LeaderCommit)
     : Message(From, To, Term);
 
-/// <summary>The answer to <see cref="AppendEntries"/>; a success is sent only once the entries it acknowledges are durable.</summary>
+/// <summary>The response to <see cref="AppendEntries"/>; a success is sent only once the entries it acknowledges are durable.</summary>
 /// <param name="Success">The receiver has <paramref name="PrevLogIndex"/>, and everything sent after it is durable.</param>
 /// <param name="PrevLogIndex">Identifies the request: the index of its PrevLog.</param>
 /// <param name="MatchIndex">On success, the last entry in the request, or its PrevLog if it had none. Never more, because the request may be an old one that
@@ -43,7 +43,7 @@ public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId Pr
 public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bool Success, long PrevLogIndex, long MatchIndex, EntryId Hint)
     : Message(From, To, Term);
 
-/// <summary>Keeps the leader in office, spreads its commit index and confirms reads (thesis §6.4).</summary>
+/// <summary>Maintains leadership, spreads the commit index and confirms reads (thesis §6.4).</summary>
 /// <param name="LeaderCommit">min(commit index, the receiver's known match index): a heartbeat itself verifies nothing. If the receiver's log ends
 /// before this, it has lost entries that it acknowledged, and it stops.</param>
 /// <param name="ReadRound">The confirmation round; 0 for none, and then the heartbeat gets no response.</param>
@@ -59,17 +59,17 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
         => new(from, to, term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, commitIndex);
 }
 
-/// <summary>The answer to <see cref="Heartbeat"/>.</summary>
+/// <summary>The response to <see cref="Heartbeat"/>.</summary>
 /// <param name="ReadRound">The round of the heartbeat it answers.</param>
-/// <param name="StampMs">The sender's monotonic time when it answered; the leader only echoes it.</param>
+/// <param name="StampMs">The sender's monotonic time when it responded; the leader only echoes it.</param>
 /// <param name="AppliedIndex">The sender's applied index. The leader reports it, and uses it to see that a snapshot has brought the follower far
 /// enough. No commit depends on it.</param>
 public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
 {
-    /// <summary>What the sender has room for.</summary>
+    /// <summary>Whether the sender has log space and memory left.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
 
-    /// <summary>False if the sender's state is known to be wrong, so that it would refuse to lead.</summary>
+    /// <summary>False if the sender's state is known to be corrupt, so that it would refuse to lead.</summary>
     public bool MayLead { get; init; } = true;
 }
 
@@ -79,7 +79,7 @@ public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(Fro
 /// <summary>A follower asks the leader for a read index (thesis §6.4). One request serves any number of waiting reads.</summary>
 public sealed record ReadIndexRequest(NodeId From, NodeId To, long Term, ReadId Id) : Message(From, To, Term);
 
-/// <summary>The answer to <see cref="ReadIndexRequest"/>.</summary>
+/// <summary>The response to <see cref="ReadIndexRequest"/>.</summary>
 /// <param name="Index">The index to wait for, or -1 if the node that was asked does not lead.</param>
 public sealed record ReadIndexResponse(NodeId From, NodeId To, long Term, ReadId Id, long Index) : Message(From, To, Term);
 
@@ -98,9 +98,9 @@ public sealed record InstallSnapshot(NodeId From, NodeId To, long Term, Snapshot
     public bool IsLast => OffsetBytes + Data.Length == Snapshot.LengthBytes;
 }
 
-/// <summary>The answer to <see cref="InstallSnapshot"/>. If it reports the whole file's length, the snapshot is installed or was not needed, unless
+/// <summary>The response to <see cref="InstallSnapshot"/>. If it reports the whole file's length, the snapshot is installed or was not needed, unless
 /// <see cref="IsChecking"/>.</summary>
-/// <param name="LastIncluded">The snapshot that this answer is about.</param>
+/// <param name="LastIncluded">The snapshot that this response is about.</param>
 /// <param name="NextOffsetBytes">How much of the file the receiver has without a gap. The sender continues there, even after a lost connection.</param>
 public sealed record InstallSnapshotResponse(NodeId From, NodeId To, long Term, EntryId LastIncluded, long NextOffsetBytes)
     : Message(From, To, Term)

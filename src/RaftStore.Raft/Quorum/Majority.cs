@@ -19,14 +19,14 @@ internal static class Majority
         for (int i = 1; i < values.Length; i++)
         {
             long value = values[i];
-            int place = i;
-            while (place > 0 && values[place - 1] < value)
+            int position = i;
+            while (position > 0 && values[position - 1] < value)
             {
-                values[place] = values[place - 1];
-                place--;
+                values[position] = values[position - 1];
+                position--;
             }
 
-            values[place] = value;
+            values[position] = value;
         }
 
         return values[Of(values.Length) - 1];

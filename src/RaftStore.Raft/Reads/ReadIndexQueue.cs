@@ -1,26 +1,26 @@
 namespace RaftStore.Raft.Reads;
 
 /// <summary>A read whose leadership check has succeeded.</summary>
-/// <param name="From">Who asked: a follower, or the leader itself for its own reads.</param>
+/// <param name="From">The node that asked: a follower, or the leader itself.</param>
 /// <param name="Index">The commit index when its round began.</param>
 internal readonly record struct CheckedRead(NodeId From, ReadId Id, long Index);
 
-/// <summary>The reads that wait until this leader has shown that it still leads (thesis §6.4). A read joins the first confirmation round that starts
-/// after it arrived, never a running one: the answers to that may predate a newer leader that took over before the read began. A majority of answers to
-/// a round, or to a later one, confirms all its reads.</summary>
+/// <summary>The reads that wait until this leader has shown that it still leads (thesis §6.4). A read joins the first confirmation round that starts after it
+/// arrived, never a running one: responses to that round may predate a newer leader that took over before the read began. A majority of responses to a round,
+/// or to a later one, confirms all its reads.</summary>
 internal sealed class ReadIndexQueue(int maxReads)
 {
-    private readonly List<CheckedRead> _gathering = [];
-    private readonly Queue<(long Round, CheckedRead Read)> _underWay = new();
+    private readonly List<CheckedRead> _waiting = [];
+    private readonly Queue<(long Round, CheckedRead Read)> _inRound = new();
 
     /// <summary>The newest round; 0 before the first.</summary>
     public long Round { get; private set; }
 
     /// <summary>The number of waiting reads.</summary>
-    public int Count => _gathering.Count + _underWay.Count;
+    public int Count => _waiting.Count + _inRound.Count;
 
-    /// <summary>True if reads are waiting for a round and none of theirs is running.</summary>
-    public bool WantsRound => _gathering.Count > 0 && _underWay.Count == 0;
+    /// <summary>True if reads are waiting for a round and no round with reads is running.</summary>
+    public bool WantsRound => _waiting.Count > 0 && _inRound.Count == 0;
 
     /// <summary>Adds a read.</summary>
     /// <returns>False if too many are waiting.</returns>
@@ -31,21 +31,21 @@ internal sealed class ReadIndexQueue(int maxReads)
             return false;
         }
 
-        _gathering.Add(new CheckedRead(from, id, -1));
+        _waiting.Add(new CheckedRead(from, id, -1));
         return true;
     }
 
-    /// <summary>Removes the first read that waits for a round and has a quality.</summary>
-    public bool TryTakeGathering(Predicate<CheckedRead> quality, out CheckedRead read)
+    /// <summary>Removes the first read that waits for a round and matches the predicate.</summary>
+    public bool TryTakeWaiting(Predicate<CheckedRead> match, out CheckedRead read)
     {
-        int place = _gathering.FindIndex(quality);
-        read = place < 0 ? default : _gathering[place];
-        if (place >= 0)
+        int position = _waiting.FindIndex(match);
+        read = position < 0 ? default : _waiting[position];
+        if (position >= 0)
         {
-            _gathering.RemoveAt(place);
+            _waiting.RemoveAt(position);
         }
 
-        return place >= 0;
+        return position >= 0;
     }
 
     /// <summary>Starts the next round for the waiting reads, which take <paramref name="readIndex"/>, the current commit index. If it is null they keep
@@ -58,20 +58,20 @@ internal sealed class ReadIndexQueue(int maxReads)
             return;
         }
 
-        foreach (CheckedRead read in _gathering)
+        foreach (CheckedRead read in _waiting)
         {
-            _underWay.Enqueue((Round, read with { Index = index }));
+            _inRound.Enqueue((Round, read with { Index = index }));
         }
 
-        _gathering.Clear();
+        _waiting.Clear();
     }
 
-    /// <summary>Removes one read that a majority's answers to <paramref name="round"/> confirm.</summary>
+    /// <summary>Removes one read that a majority's responses to <paramref name="round"/> confirm.</summary>
     public bool TryTakeConfirmed(long round, out CheckedRead read)
     {
-        if (_underWay.TryPeek(out (long Round, CheckedRead Read) first) && first.Round <= round)
+        if (_inRound.TryPeek(out (long Round, CheckedRead Read) first) && first.Round <= round)
         {
-            read = _underWay.Dequeue().Read;
+            read = _inRound.Dequeue().Read;
             return true;
         }
 
@@ -87,13 +87,13 @@ internal sealed class ReadIndexQueue(int maxReads)
             return true;
         }
 
-        if (_gathering.Count == 0)
+        if (_waiting.Count == 0)
         {
             return false;
         }
 
-        read = _gathering[^1];
-        _gathering.RemoveAt(_gathering.Count - 1);
+        read = _waiting[^1];
+        _waiting.RemoveAt(_waiting.Count - 1);
         return true;
     }
 }

@@ -4,31 +4,31 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Reads;
 
-/// <summary>A leader's heartbeats, which confirm that it still led when a round began. They answer reads (thesis §6.4), and measure how long ago the
-/// leader had contact with a quorum.</summary>
+/// <summary>The leader's heartbeat rounds. A round that a quorum acknowledges proves that this node still led when the round began. That confirms reads (thesis
+/// §6.4), and dates the last contact with a quorum.</summary>
 internal sealed class ReadIndexRounds
 {
-    /// <summary>How many rounds' start times are remembered. An answer to an older round proves a contact too long ago to be useful.</summary>
+    /// <summary>How many rounds' start times are kept. A response to an older round is too old to be useful.</summary>
     private const int RememberedRounds = 64;
 
     private readonly CoreState _state;
     private readonly Replicator _replicator;
     private readonly ReadIndexQueue _reads;
     private readonly long[] _roundStartMs = new long[RememberedRounds];
-    private readonly Predicate<CheckedRead> _isConfirmedByAsking;
-    private readonly Func<Progress, long> _isAsking;
-    private NodeId _asking;
+    private readonly Predicate<CheckedRead> _isConfirmedByRequest;
+    private readonly Func<Progress, long> _isRequester;
+    private NodeId _requester;
 
     public ReadIndexRounds(CoreState state, Replicator replicator)
     {
         _state = state;
         _replicator = replicator;
         _reads = new ReadIndexQueue(state.Options.MaxPendingReads);
-        _isAsking = follower => follower.Id == _asking ? 1 : 0;
-        _isConfirmedByAsking = read =>
+        _isRequester = follower => follower.Id == _requester ? 1 : 0;
+        _isConfirmedByRequest = read =>
         {
-            _asking = read.From;
-            return read.From != _state.Id && _replicator.ReachedByMajority(1, _isAsking) > 0;
+            _requester = read.From;
+            return read.From != _state.Id && _replicator.ReachedByMajority(1, _isRequester) > 0;
         };
     }
 
@@ -38,13 +38,12 @@ internal sealed class ReadIndexRounds
     /// <summary>Adds a read; false if too many are waiting.</summary>
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
-    /// <summary>Answers the reads of followers without a round, if the follower that asks and this leader are a quorum, as any two of three voters
-    /// are.</summary>
+    /// <summary>Confirms a follower's read without a round, if that follower and this leader are a quorum, as any two of three voters are.</summary>
     /// <remarks>The follower asked after the read had arrived, and it still followed this leader then. A newer leader would have needed the vote of one of
     /// the two, so no write that was acknowledged before the read is missing here.</remarks>
-    public void AnswerQuestions(bool hasCommittedInTerm)
+    public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
-        while (hasCommittedInTerm && _reads.TryTakeGathering(_isConfirmedByAsking, out CheckedRead read))
+        while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out CheckedRead read))
         {
             _state.Output.Send(new ReadIndexResponse(_state.Id, read.From, _state.Term, read.Id, _state.CommitIndex));
         }
@@ -79,16 +78,16 @@ internal sealed class ReadIndexRounds
         return true;
     }
 
-    /// <summary>Handles the answer to a heartbeat.</summary>
-    /// <returns>False if it names a round that never existed, or entries that nobody has.</returns>
-    public bool Answered(Progress follower, HeartbeatResponse response)
+    /// <summary>Handles the response to a heartbeat.</summary>
+    /// <returns>False if it names a round or an entry that does not exist.</returns>
+    public bool OnResponse(Progress follower, HeartbeatResponse response)
     {
         if (response.ReadRound > _reads.Round || response.AppliedIndex > _state.Log.Last.Index)
         {
             return false;
         }
 
-        if (response.ReadRound >= follower.AnsweredRound)
+        if (response.ReadRound >= follower.AcknowledgedRound)
         {
             // Not the maximum: a restarted node's clock may start again from zero, and its disk may lack entries that it had applied.
             follower.StampMs = response.StampMs;
@@ -98,9 +97,9 @@ internal sealed class ReadIndexRounds
 
         follower.Capacity = response.Capacity;
         follower.MayLead = response.MayLead;
-        if (response.ReadRound > follower.AnsweredRound)
+        if (response.ReadRound > follower.AcknowledgedRound)
         {
-            follower.AnsweredRound = response.ReadRound;
+            follower.AcknowledgedRound = response.ReadRound;
             if (_reads.Round - response.ReadRound < RememberedRounds)
             {
                 follower.ProvenContactMs = _roundStartMs[response.ReadRound % RememberedRounds];
@@ -110,16 +109,16 @@ internal sealed class ReadIndexRounds
         return true;
     }
 
-    /// <summary>Returns every read whose round, or a later one, a majority has answered. The leader counts itself, without waiting for its disk, because it
+    /// <summary>Returns every read whose round, or a later one, a majority has responded. The leader counts itself, without waiting for its disk, because it
     /// knows its own term.</summary>
-    public void HandOutConfirmed()
+    public void ReleaseConfirmed()
     {
         long confirmed = ConfirmedRound();
         while (_reads.TryTakeConfirmed(confirmed, out CheckedRead read))
         {
             if (read.From == _state.Id)
             {
-                _state.Output.Gathered.ConfirmedReads.Add(new ConfirmedRead(read.Id, read.Index));
+                _state.Output.Pending.ConfirmedReads.Add(new ConfirmedRead(read.Id, read.Index));
                 continue;
             }
 
@@ -134,7 +133,7 @@ internal sealed class ReadIndexRounds
         {
             if (read.From == _state.Id)
             {
-                _state.Output.Gathered.FailedReads.Add(new FailedRead(read.Id));
+                _state.Output.Pending.FailedReads.Add(new FailedRead(read.Id));
             }
             else
             {
@@ -144,10 +143,10 @@ internal sealed class ReadIndexRounds
     }
 
     /// <summary>The latest time at which a quorum is known to have followed this leader, in monotonic milliseconds; -1 if there is none yet. This is the time
-    /// when a round started, not when its answers arrived, which may be much later.</summary>
+    /// when a round started, not when its responses arrived, which may be much later.</summary>
     public long QuorumContactMs() => _replicator.ReachedByMajority(_state.NowMs, static follower => follower.ProvenContactMs);
 
-    private long ConfirmedRound() => _replicator.ReachedByMajority(_reads.Round, static follower => follower.AnsweredRound);
+    private long ConfirmedRound() => _replicator.ReachedByMajority(_reads.Round, static follower => follower.AcknowledgedRound);
 
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {

@@ -6,70 +6,70 @@ namespace RaftStore.Raft.Reads;
 /// <summary>Reads that a follower has asked its leader to confirm and that are still unanswered.</summary>
 internal sealed class RemoteReads(CoreState state)
 {
-    private readonly List<Asked> _asked = [];
+    private readonly List<PendingRead> _pending = [];
 
-    /// <summary>The number of reads waiting for an answer.</summary>
-    public int Count => _asked.Count;
+    /// <summary>The number of reads waiting for a response.</summary>
+    public int Count => _pending.Count;
 
     /// <summary>Asks <paramref name="leader"/>. Fails the read at once if there is no leader or too many reads are waiting.</summary>
-    public void Ask(ReadId id, NodeId leader)
+    public void Request(ReadId id, NodeId leader)
     {
-        if (leader.IsNone || _asked.Count >= state.Options.MaxPendingReads)
+        if (leader.IsNone || _pending.Count >= state.Options.MaxPendingReads)
         {
             Fail(id);
             return;
         }
 
-        _asked.Add(new Asked(id, state.NowMs));
+        _pending.Add(new PendingRead(id, state.NowMs));
         state.Output.Send(new ReadIndexRequest(state.Id, leader, state.Term, id));
     }
 
-    /// <summary>Handles the leader's answer. If that read is not waiting here, nothing changes.</summary>
-    public void Answered(ReadIndexResponse response)
+    /// <summary>Handles the leader's response. If that read is not waiting here, nothing changes.</summary>
+    public void OnResponse(ReadIndexResponse response)
     {
-        int place = _asked.FindIndex(asked => asked.Id == response.Id);
-        if (place < 0)
+        int position = _pending.FindIndex(pending => pending.Id == response.Id);
+        if (position < 0)
         {
             return;
         }
 
-        _asked.RemoveAt(place);
+        _pending.RemoveAt(position);
         if (response.Index < 0)
         {
             Fail(response.Id);
         }
         else
         {
-            state.Output.Gathered.ConfirmedReads.Add(new ConfirmedRead(response.Id, response.Index));
+            state.Output.Pending.ConfirmedReads.Add(new ConfirmedRead(response.Id, response.Index));
         }
     }
 
-    /// <summary>Fails reads that have waited for half the lower election timeout: the question or the answer was lost, and the caller retries with a
-    /// new id. A working leader answers within one round trip.</summary>
+    /// <summary>Fails reads that have waited for half the minimum election timeout: the request or the response was lost, and the caller retries with a new id.
+    /// A working leader responds within one round trip.</summary>
     public void FailOverdue()
     {
         int overdue = 0;
-        while (overdue < _asked.Count && state.NowMs - _asked[overdue].AskedMs > state.Options.MinElectionTimeoutMs / 2)
+        while (overdue < _pending.Count && state.NowMs - _pending[overdue].RequestedMs > state.Options.MinElectionTimeoutMs / 2)
         {
-            Fail(_asked[overdue].Id);
+            Fail(_pending[overdue].Id);
             overdue++;
         }
 
-        _asked.RemoveRange(0, overdue);
+        _pending.RemoveRange(0, overdue);
     }
 
-    /// <summary>Fails all of them, because this node no longer follows the leader it asked.</summary>
+    /// <summary>Fails all pending reads, because this node no longer follows the leader that it asked.</summary>
     public void FailAll()
     {
-        foreach (Asked asked in _asked)
+        foreach (PendingRead pending in _pending)
         {
-            Fail(asked.Id);
+            Fail(pending.Id);
         }
 
-        _asked.Clear();
+        _pending.Clear();
     }
 
-    private void Fail(ReadId id) => state.Output.Gathered.FailedReads.Add(new FailedRead(id));
+    private void Fail(ReadId id) => state.Output.Pending.FailedReads.Add(new FailedRead(id));
 
-    private readonly record struct Asked(ReadId Id, long AskedMs);
+    private readonly record struct PendingRead(ReadId Id, long RequestedMs);
 }

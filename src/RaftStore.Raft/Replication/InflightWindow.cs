@@ -1,9 +1,9 @@
 namespace RaftStore.Raft.Replication;
 
-/// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first: at most <see cref="RaftOptions.MaxInflightBytes"/> bytes,
-/// except for a single larger batch, and at most <see cref="RaftOptions.MaxInflightMessages"/> messages that may still be on their way.</summary>
-/// <remarks>A follower whose disk hangs acknowledges nothing, but it applies what is committed and says so. It still gets new entries until the bytes run
-/// out.</remarks>
+/// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first: at most <see cref="RaftOptions.MaxInflightBytes"/> bytes, except
+/// for a single larger batch, and at most <see cref="RaftOptions.MaxInflightMessages"/> messages that may still be in transit.</summary>
+/// <remarks>A follower whose disk hangs acknowledges nothing, but it applies committed entries and reports that. It gets new entries until the byte limit is
+/// reached.</remarks>
 internal sealed class InflightWindow(RaftOptions options)
 {
     private readonly Queue<(long LastIndex, long Bytes)> _unacknowledged = new();

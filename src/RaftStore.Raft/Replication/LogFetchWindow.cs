@@ -6,60 +6,60 @@ namespace RaftStore.Raft.Replication;
 /// <see cref="RaftOptions.LogFetchBytes"/>, except for a single larger batch.</summary>
 internal sealed class LogFetchWindow(RaftOptions options)
 {
-    private RaftLog? _piece;
-    private LogFetchRequest? _asked;
+    private RaftLog? _entries;
+    private LogFetchRequest? _pending;
 
     /// <summary>Bytes held.</summary>
-    public long Bytes => _piece?.UnappliedBytes ?? 0;
+    public long Bytes => _entries?.UnappliedBytes ?? 0;
 
     /// <summary>True if it is time to read more, so that the next entries are ready when these have been sent.</summary>
     public bool IsLow => Bytes < options.LogFetchBytes;
 
-    /// <summary>The piece that continues with that entry, which begins a batch; null if it is not held. Earlier entries are released.</summary>
+    /// <summary>The fetched entries, starting with the batch at <paramref name="index"/>; null if it is not held. Earlier entries are released.</summary>
     public RaftLog? From(long index)
     {
-        if (_piece is not { } piece || index <= piece.Base.Index || index > piece.Last.Index)
+        if (_entries is not { } entries || index <= entries.Base.Index || index > entries.Last.Index)
         {
             return null;
         }
 
-        if (index - 1 > piece.AppliedIndex)
+        if (index - 1 > entries.AppliedIndex)
         {
-            piece.ApplyTo(index - 1);
-            piece.Evict(index - 1);
+            entries.ApplyTo(index - 1);
+            entries.Evict(index - 1);
         }
 
-        return piece;
+        return entries;
     }
 
     /// <summary>The request for the entries after this one; null if it is already in progress.</summary>
-    public LogFetchRequest? Ask(NodeId follower, long term, EntryId notAfter, long upTo)
+    public LogFetchRequest? Request(NodeId follower, long term, EntryId notAfter, long upTo)
     {
-        if (_asked?.NotAfter.Index == notAfter.Index)
+        if (_pending?.NotAfter.Index == notAfter.Index)
         {
             return null;
         }
 
-        _asked = new LogFetchRequest(follower, term, notAfter, upTo, options.LogFetchBytes);
-        return _asked;
+        _pending = new LogFetchRequest(follower, term, notAfter, upTo, options.LogFetchBytes);
+        return _pending;
     }
 
     /// <summary>Stores the entries that were read.</summary>
     /// <returns>False if they do not answer the last request.</returns>
     public bool TryTake(LogFetchResponse fetched)
     {
-        if (_asked != fetched.Request)
+        if (_pending != fetched.Request)
         {
             return false;
         }
 
-        _asked = null;
+        _pending = null;
         if (fetched.Before is EntryId before)
         {
-            _piece = _piece?.Last == before ? _piece : new RaftLog(before, clusterTimeMs: 0, catchUpBytes: 0);
+            _entries = _entries?.Last == before ? _entries : new RaftLog(before, clusterTimeMs: 0, catchUpBytes: 0);
             foreach (EntryBatch batch in fetched.Batches)
             {
-                _piece.Append(batch);
+                _entries.Append(batch);
             }
         }
 
@@ -69,7 +69,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
     /// <summary>Forgets the held entries and the outstanding request.</summary>
     public void Clear()
     {
-        _piece = null;
-        _asked = null;
+        _entries = null;
+        _pending = null;
     }
 }

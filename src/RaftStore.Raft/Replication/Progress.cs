@@ -11,18 +11,17 @@ namespace RaftStore.Raft.Replication;
 /// <item>Replicate → Probe: it refused, or the connection broke.</item>
 /// <item>Probe or Replicate → Snapshot: it needs entries that the log on disk no longer holds.</item>
 /// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied enough.</item>
-/// </list>
-/// An open connection loses nothing, however slow it is. So the leader never resends entries just because a follower is silent. It first asks how far the
-/// follower has got, and the answer shows what was lost.
+/// </list> An open connection loses nothing, however slow it is. So the leader never resends entries just because a follower is silent. It first asks how far
+/// the follower has got, and the response shows what was lost.
 /// </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
     // The outstanding probe: its last entry, or its PrevLog if it carries none, and its bytes of entries. Null before it is sent.
     private (EntryId Last, long Bytes)? _probe;
 
-    // When the wait for an answer began, and how long to wait before asking for it.
+    // When the wait for a response began, and how long to wait before asking for it.
     private long _awaitedSinceMs;
-    private long _patienceMs = PatienceMinMs(options);
+    private long _responseTimeoutMs = MinResponseTimeoutMs(options);
     private long _leftAtIndex = -1;
     private long _leftMs;
     private long _maxTerm = long.MaxValue;
@@ -40,43 +39,43 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>While the log on disk is searched for the point where the logs match: the highest term that the entry there can have.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
-    /// <summary>The last entry sent to it, or the PrevLog of a message without entries: the point it can be asked about.</summary>
+    /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries asks about this point.</summary>
     public EntryId Frontier { get; private set; }
 
-    /// <summary>The entries read for it from the log on disk.</summary>
+    /// <summary>The entries read from the log on disk for the follower.</summary>
     public LogFetchWindow Fetched { get; } = new(options);
 
-    /// <summary>The messages in flight to it in Replicate.</summary>
+    /// <summary>In Replicate: the messages in flight to the follower.</summary>
     public InflightWindow Inflight { get; } = new(options);
 
-    /// <summary>When it was last heard from in this term, in monotonic milliseconds; -1 if never.</summary>
+    /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>When the newest round that it answered began: it followed this leader at least until then. -1 before that.</summary>
+    /// <summary>The start of the newest round that the follower acknowledged; -1 for none. It followed this leader at least until then.</summary>
     public long ProvenContactMs { get; set; } = -1;
 
-    /// <summary>The newest confirmation round it answered; 0 for none.</summary>
-    public long AnsweredRound { get; set; }
+    /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
+    public long AcknowledgedRound { get; set; }
 
-    /// <summary>The timestamp of its own clock from its last heartbeat response; -1 before that.</summary>
+    /// <summary>The follower's own clock in its last heartbeat response; -1 before the first.</summary>
     public long StampMs { get; set; } = -1;
 
-    /// <summary>The newest commit index that was sent to it. A heartbeat repeats it if that message is lost.</summary>
+    /// <summary>The newest commit index sent to the follower. A heartbeat repeats it if that message is lost.</summary>
     public long SentCommitIndex { get; set; }
 
-    /// <summary>The last applied index it reported.</summary>
+    /// <summary>The last applied index that the follower reported.</summary>
     public long AppliedIndex { get; set; }
 
-    /// <summary>The room it last reported.</summary>
+    /// <summary>The capacity that the follower last reported.</summary>
     public Capacity Capacity { get; set; } = Capacity.Enough;
 
-    /// <summary>False if it last reported that it may not lead.</summary>
+    /// <summary>False if the follower last reported that it may not lead.</summary>
     public bool MayLead { get; set; } = true;
 
     /// <summary>In Snapshot: entries after this one can be sent.</summary>
     public long LeastIndex { get; private set; }
 
-    /// <summary>The last entry of the snapshot that it most recently reported as received; 0 before that.</summary>
+    /// <summary>The last entry of the newest snapshot that the follower reported as received; 0 for none.</summary>
     public long SnapshotIndex { get; set; }
 
     /// <summary>A learner's progress towards a vote; null for a voter.</summary>
@@ -113,7 +112,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Frontier = last;
     }
 
-    /// <summary>Records that it acknowledged entries up to <paramref name="matchIndex"/>. A late answer changes no index.</summary>
+    /// <summary>Records that the follower acknowledged entries up to <paramref name="matchIndex"/>. A late response changes no index.</summary>
     public void Accepted(long matchIndex, long nowMs)
     {
         bool advanced = matchIndex > MatchIndex;
@@ -122,7 +121,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         if (advanced)
         {
             _awaitedSinceMs = nowMs;
-            _patienceMs = PatienceMinMs(options);
+            _responseTimeoutMs = MinResponseTimeoutMs(options);
         }
 
         if (State == ProgressState.Probe && MatchIndex >= NextIndex - 1)
@@ -141,7 +140,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>In Probe: it has applied everything up to <paramref name="entry"/>, so its log matches there, whatever its disk has finished.</summary>
+    /// <summary>In Probe: the follower has applied everything up to <paramref name="entry"/>, so its log matches there, whatever its disk has
+    /// finished.</summary>
     /// <param name="unacknowledged">The bytes that it has not acknowledged, as far as this leader knows. They count towards the window again. Otherwise the
     /// leader would send another window of entries after each lost connection, and all of them would wait for the follower's disk.</param>
     public void HasApplied(EntryId entry, long unacknowledged)
@@ -195,8 +195,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Records that the entry at <paramref name="index"/> removed it from the cluster.</summary>
-    public void Leaves(long index, long nowMs)
+    /// <summary>Records that the entry at <paramref name="index"/> removed the follower from the cluster.</summary>
+    public void MarkRemoved(long index, long nowMs)
     {
         if (_leftAtIndex < 0)
         {
@@ -205,23 +205,24 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>True if it has left, and has either applied the entry that removed it or been silent for two election timeouts.</summary>
-    public bool HasGone(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
+    /// <summary>True if the follower was removed, and has either applied the entry that removed it or been silent for two election timeouts.</summary>
+    public bool CanBeDropped(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
 
-    /// <summary>True if an answer has been missing for so long that the leader should ask.</summary>
-    public bool IsOverdue(long nowMs) => (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0) && nowMs - _awaitedSinceMs > _patienceMs;
+    /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>
+    public bool IsOverdue(long nowMs) =>
+        (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0) && nowMs - _awaitedSinceMs > _responseTimeoutMs;
 
-    /// <summary>Records that the follower was asked how far it has got. Until it makes progress, each wait is twice as long as the last.</summary>
-    public void Inquired(long nowMs)
+    /// <summary>Records that an empty AppendEntries was sent. The timeout doubles until the follower makes progress.</summary>
+    public void EmptyAppendSent(long nowMs)
     {
         _awaitedSinceMs = nowMs;
-        _patienceMs = Math.Min(2 * _patienceMs, options.MaxElectionTimeoutMs);
+        _responseTimeoutMs = Math.Min(2 * _responseTimeoutMs, options.MaxElectionTimeoutMs);
     }
 
-    /// <summary>Resets the wait for an answer to its shortest, because the connection is new.</summary>
-    public void Reconnected() => _patienceMs = PatienceMinMs(options);
+    /// <summary>Resets the response timeout to its minimum, because the connection is new.</summary>
+    public void Reconnected() => _responseTimeoutMs = MinResponseTimeoutMs(options);
 
-    private static long PatienceMinMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
+    private static long MinResponseTimeoutMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
 
     // The probed point matches. The entries that the probe carried are still in flight.
     private void ProbeAccepted(long matchIndex)

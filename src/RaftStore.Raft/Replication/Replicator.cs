@@ -7,14 +7,14 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>Brings the followers' logs up to the leader's: it decides what to send to each one next, and learns from their answers (Figure 2, rules for
+/// <summary>Brings the followers' logs up to the leader's: it decides what to send to each one next, and learns from their responses (Figure 2, rules for
 /// leaders; thesis §3.5).</summary>
 internal sealed class Replicator
 {
     private readonly CoreState _state;
     private Progress[] _followers = [];
 
-    // The voters in force, and those before the current change; null stands for this node itself.
+    // The active voters, and those before the current change; null stands for this node itself.
     private Progress?[] _voters = [];
     private Progress?[] _outgoing = [];
     private long[] _values = [];
@@ -47,8 +47,8 @@ internal sealed class Replicator
         return null;
     }
 
-    /// <summary>Adopts the configuration in force. New members are probed from the end of the log. Members that left keep receiving entries until they
-    /// have applied the one that removed them.</summary>
+    /// <summary>Adopts the active configuration. New members are probed from the end of the log. Members that left keep receiving entries until they have
+    /// applied the one that removed them.</summary>
     public void Reconfigure()
     {
         Configuration configuration = _state.Configuration;
@@ -68,7 +68,7 @@ internal sealed class Replicator
         {
             if (!configuration.IsMember(old.Id))
             {
-                old.Leaves(_state.ConfigurationIndex, _state.NowMs);
+                old.MarkRemoved(_state.ConfigurationIndex, _state.NowMs);
                 followers.Add(old);
             }
         }
@@ -79,14 +79,14 @@ internal sealed class Replicator
         _values = new long[Math.Max(_voters.Length, _outgoing.Length)];
     }
 
-    /// <summary>Forgets members that have left and know it, or do not answer.</summary>
-    public void ForgetGone()
+    /// <summary>Drops removed members that know of their removal, or do not respond.</summary>
+    public void DropRemoved()
     {
         foreach (Progress follower in _followers)
         {
-            if (follower.HasGone(_state.NowMs))
+            if (follower.CanBeDropped(_state.NowMs))
             {
-                _followers = [.. _followers.Where(one => !one.HasGone(_state.NowMs))];
+                _followers = [.. _followers.Where(one => !one.CanBeDropped(_state.NowMs))];
                 return;
             }
         }
@@ -104,17 +104,17 @@ internal sealed class Replicator
         return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
     }
 
-    /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has answered lately and has
-    /// nearly all entries, because the ones it lacks will use up the room that it reports.</summary>
+    /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has responded lately and has
+    /// nearly all entries, because the ones it lacks will use up the space that it reports.</summary>
     public bool HasCapacityOnMajority()
     {
-        bool isSomebodyFull = !_state.Capacity.InLog;
+        bool isAnyFull = !_state.Capacity.InLog;
         foreach (Progress follower in _followers)
         {
-            isSomebodyFull |= !follower.Capacity.InLog;
+            isAnyFull |= !follower.Capacity.InLog;
         }
 
-        return !isSomebodyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasRoom) > 0;
+        return !isAnyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasLogSpace) > 0;
     }
 
     /// <summary>Sends every follower as much as its state and window allow.</summary>
@@ -151,9 +151,9 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Handles an answer to AppendEntries.</summary>
+    /// <summary>Handles a response to AppendEntries.</summary>
     /// <returns>False if no honest follower could have sent it.</returns>
-    public bool Answered(AppendEntriesResponse response)
+    public bool OnResponse(AppendEntriesResponse response)
     {
         Progress follower = this[response.From];
         RaftLog log = _state.Log;
@@ -177,9 +177,9 @@ internal sealed class Replicator
         return true;
     }
 
-    /// <summary>Asks a live follower how far it has got if an answer is overdue. Probes a follower that has meanwhile got what it needed from a
+    /// <summary>Called after a heartbeat response. Sends an empty AppendEntries if a response is overdue, and probes a follower that no longer needs a
     /// snapshot.</summary>
-    public void Revive(Progress follower)
+    public void OnHeartbeatResponse(Progress follower)
     {
         if (follower.State == ProgressState.Snapshot)
         {
@@ -192,12 +192,12 @@ internal sealed class Replicator
         {
             if (follower.State == ProgressState.Probe)
             {
-                GoOnAfterApplied(follower);
+                ResumeAfterApplied(follower);
             }
 
             if (follower.IsOverdue(_state.NowMs))
             {
-                Inquire(follower);
+                SendEmptyAppend(follower);
             }
         }
     }
@@ -226,7 +226,7 @@ internal sealed class Replicator
                 follower.BecomeProbe(follower.MatchIndex + 1);
                 break;
             case ProgressState.Snapshot:
-                // After the snapshot, or after the entry it reports as applied: a guess that its answer confirms or corrects.
+                // After the snapshot, or after the entry it reports as applied: a guess that its response confirms or corrects.
                 ProbeNotAfter(follower, new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue));
                 break;
             default:
@@ -245,7 +245,7 @@ internal sealed class Replicator
         if (fetched.Before is not EntryId before)
         {
             follower.BecomeSnapshot(fetched.LogBaseIndex);
-            _state.Output.Gathered.SnapshotsWanted.Add(follower.Id);
+            _state.Output.Pending.SnapshotsWanted.Add(follower.Id);
         }
         else if (follower is { State: ProgressState.Probe, CanSend: true } && follower.NextIndex == fetched.Request.NotAfter.Index + 1)
         {
@@ -255,7 +255,7 @@ internal sealed class Replicator
 
     // If a follower has applied what comes before its next entries, the logs match there. While its disk hangs this is the only sign: it cannot
     // acknowledge the probe.
-    private void GoOnAfterApplied(Progress follower)
+    private void ResumeAfterApplied(Progress follower)
     {
         long applied = follower.AppliedIndex;
         if (applied >= follower.NextIndex - 1 && _state.Log.LastBoundary(applied, long.MaxValue) is { } boundary && boundary.Index == applied)
@@ -268,18 +268,18 @@ internal sealed class Replicator
     {
         RaftLog log = _state.Log;
         long bytes = 0;
-        for (int place = log.Count - 1; place >= 0 && log[place].FirstIndex > after; place--)
+        for (int position = log.Count - 1; position >= 0 && log[position].FirstIndex > after; position--)
         {
-            bytes += log[place].LastIndex <= last ? log[place].LengthBytes : 0;
+            bytes += log[position].LastIndex <= last ? log[position].LengthBytes : 0;
         }
 
         return bytes;
     }
 
-    private long HasRoom(Progress follower)
+    private long HasLogSpace(Progress follower)
     {
-        bool hasAnswered = _state.NowMs - follower.LastContactMs <= 3L * _state.Options.HeartbeatIntervalMs;
-        return follower.Capacity.InLog && hasAnswered && !LacksMoreThan(_state.Options.MaxInflightBytes, follower) ? 1 : 0;
+        bool hasResponded = _state.NowMs - follower.LastContactMs <= 3L * _state.Options.HeartbeatIntervalMs;
+        return follower.Capacity.InLog && hasResponded && !LacksMoreThan(_state.Options.MaxInflightBytes, follower) ? 1 : 0;
     }
 
     private bool LacksMoreThan(long bytes, Progress follower)
@@ -290,9 +290,9 @@ internal sealed class Replicator
             return true;
         }
 
-        for (int place = log.Count - 1; place >= 0 && log[place].FirstIndex > follower.MatchIndex && bytes >= 0; place--)
+        for (int position = log.Count - 1; position >= 0 && log[position].FirstIndex > follower.MatchIndex && bytes >= 0; position--)
         {
-            bytes -= log[place].LengthBytes;
+            bytes -= log[position].LengthBytes;
         }
 
         return bytes < 0;
@@ -327,15 +327,15 @@ internal sealed class Replicator
         follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
     }
 
-    // A request without entries, sent after everything else. A success acknowledges all of it, and a refusal leads back to what was lost. On a slow
-    // link, where everything is still in flight, the question costs a hundred bytes and nothing is sent twice.
-    private void Inquire(Progress follower)
+    // A request without entries, sent after everything else. A success acknowledges all of it, and a refusal leads back to what was lost. On a slow link, where
+    // everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
+    private void SendEmptyAppend(Progress follower)
     {
         _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));
-        follower.Inquired(_state.NowMs);
+        follower.EmptyAppendSent(_state.NowMs);
     }
 
-    // The log in memory, or the piece that was read from disk for this follower. Null if that must be read first.
+    // The log in memory, or the entries that were read from disk for this follower. Null if that must be read first.
     private RaftLog? LogFor(Progress follower)
     {
         RaftLog log = _state.Log;
@@ -345,24 +345,24 @@ internal sealed class Replicator
             return log;
         }
 
-        RaftLog? piece = follower.Fetched.From(follower.NextIndex);
-        if (piece is null)
+        RaftLog? entries = follower.Fetched.From(follower.NextIndex);
+        if (entries is null)
         {
-            Want(follower, new EntryId(follower.NextIndex - 1, follower.MaxTerm));
+            RequestFetch(follower, new EntryId(follower.NextIndex - 1, follower.MaxTerm));
         }
-        else if (follower.Fetched.IsLow && piece.Last.Index < log.Base.Index)
+        else if (follower.Fetched.IsLow && entries.Last.Index < log.Base.Index)
         {
-            Want(follower, piece.Last);
+            RequestFetch(follower, entries.Last);
         }
 
-        return piece;
+        return entries;
     }
 
-    private void Want(Progress follower, EntryId notAfter)
+    private void RequestFetch(Progress follower, EntryId notAfter)
     {
-        if (follower.Fetched.Ask(follower.Id, _state.Term, notAfter, _state.Log.Base.Index) is { } request)
+        if (follower.Fetched.Request(follower.Id, _state.Term, notAfter, _state.Log.Base.Index) is { } request)
         {
-            _state.Output.Gathered.LogFetchRequests.Add(request);
+            _state.Output.Pending.LogFetchRequests.Add(request);
         }
     }
 
@@ -373,11 +373,11 @@ internal sealed class Replicator
             return false;
         }
 
-        int place = log.PositionOf(follower.NextIndex);
-        EntryId prev = place == 0 ? log.Base : log[place - 1].Last;
+        int position = log.PositionOf(follower.NextIndex);
+        EntryId prev = position == 0 ? log.Base : log[position - 1].Last;
         Invariant.Check(prev.Index == follower.NextIndex - 1, $"no batch begins at the next index {follower.NextIndex} of {follower.Id}");
-        int count = CountThatFits(log, follower, place, out long bytes);
-        if (count == 0 && place < log.Count)
+        int count = CountThatFits(log, follower, position, out long bytes);
+        if (count == 0 && position < log.Count)
         {
             return false;
         }
@@ -385,7 +385,7 @@ internal sealed class Replicator
         var batches = new EntryBatch[count];
         for (int i = 0; i < count; i++)
         {
-            batches[i] = log[place + i];
+            batches[i] = log[position + i];
         }
 
         _state.Output.Send(new AppendEntries(
@@ -395,15 +395,15 @@ internal sealed class Replicator
         return true;
     }
 
-    private int CountThatFits(RaftLog log, Progress follower, int place, out long bytes)
+    private int CountThatFits(RaftLog log, Progress follower, int position, out long bytes)
     {
-        long room = Math.Min(_state.Options.MaxAppendBytes, follower.Inflight.BytesFree);
+        long freeBytes = Math.Min(_state.Options.MaxAppendBytes, follower.Inflight.BytesFree);
         int count = 0;
         bytes = 0;
-        while (place + count < log.Count)
+        while (position + count < log.Count)
         {
-            int length = log[place + count].LengthBytes;
-            bool fits = count > 0 ? bytes + length <= room : follower.Inflight.Count == 0 || length <= follower.Inflight.BytesFree;
+            int length = log[position + count].LengthBytes;
+            bool fits = count > 0 ? bytes + length <= freeBytes : follower.Inflight.Count == 0 || length <= follower.Inflight.BytesFree;
             if (!fits)
             {
                 break;

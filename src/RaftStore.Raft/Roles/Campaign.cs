@@ -4,8 +4,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The common part of pre-votes and elections: ask every other voter, ask again those that do not answer, and stop when a majority has granted or
-/// the time is up.</summary>
+/// <summary>The common part of pre-votes and elections: ask every other voter, ask again those that do not respond, and stop when a majority has granted or the
+/// time is up.</summary>
 internal sealed class Campaign
 {
     private readonly CoreState _state;
@@ -20,16 +20,15 @@ internal sealed class Campaign
         Tally = new VoteTally(state.Configuration);
     }
 
-    /// <summary>The votes.</summary>
     public VoteTally Tally { get; }
 
-    /// <summary>Asks every voter that has not answered.</summary>
-    public void Ask()
+    /// <summary>Asks every voter that has not responded.</summary>
+    public void Request()
     {
         _nextRequestMs = _state.NowMs + _state.Options.HeartbeatIntervalMs;
         foreach (NodeId voter in _state.Configuration.AllVoterIds)
         {
-            if (voter != _state.Id && !Tally.HasAnswered(voter))
+            if (voter != _state.Id && !Tally.HasResponded(voter))
             {
                 _state.Output.Send(_request(voter));
             }
@@ -37,11 +36,11 @@ internal sealed class Campaign
     }
 
     /// <summary>Asks the silent voters again, so that one lost message does not cost a whole election (thesis §3.3: requests are retried).</summary>
-    public void AskAgainWhenDue()
+    public void RetryWhenDue()
     {
         if (_state.NowMs >= _nextRequestMs)
         {
-            Ask();
+            Request();
         }
     }
 }

@@ -10,7 +10,7 @@ internal sealed class Candidate : Role
     private readonly Campaign _campaign;
     private bool _ownVoteCounts;
 
-    /// <summary>Creates a candidate.</summary>
+    /// <summary>Creates a candidate. Its election starts in <see cref="Enter"/>.</summary>
     /// <param name="isTransfer">The previous leader asked for this election.</param>
     public Candidate(CoreState state, bool isTransfer = false)
         : base(state)
@@ -25,7 +25,7 @@ internal sealed class Candidate : Role
         State.RaiseTerm(State.Term + 1);
         State.Vote(State.Id);
         State.Election.Reset();
-        _campaign.Ask();
+        _campaign.Request();
     }
 
     public override Role Tick()
@@ -37,7 +37,7 @@ internal sealed class Candidate : Role
 
         if (_ownVoteCounts)
         {
-            _campaign.AskAgainWhenDue();
+            _campaign.RetryWhenDue();
         }
 
         return this;
@@ -48,7 +48,7 @@ internal sealed class Candidate : Role
         switch (message)
         {
             case VoteResponse response:
-                _campaign.Tally.Answered(response.From, response.VoteGranted);
+                _campaign.Tally.OnResponse(response.From, response.VoteGranted);
                 return Outcome();
             case ReadIndexRequest request:
                 RefuseRead(request);
@@ -63,7 +63,7 @@ internal sealed class Candidate : Role
         if (!_ownVoteCounts && State.Output.IsHardStateDurable)
         {
             _ownVoteCounts = true;
-            _campaign.Tally.Answered(State.Id, granted: true);
+            _campaign.Tally.OnResponse(State.Id, granted: true);
         }
 
         return Outcome();

@@ -20,8 +20,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     // The PrevLogIndex of a request that still needs a success response; -1 for none. One response covers all earlier requests, so a run of them costs
     // one message.
-    private long _owedPrevLogIndex = -1;
-    private long _owedMatchIndex;
+    private long _ackPrevLogIndex = -1;
+    private long _ackMatchIndex;
 
     public override RaftRole Kind => RaftRole.Follower;
 
@@ -39,8 +39,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so one of the two lies. If only one of them is a member that this node knows, it believes that one. But if the other has
-            // already sent entries, it is too late: by index and term, they look like the member's.
+            // A term has one leader, so one of the two is an impostor. If only the new one is a known member, follow it. That is too late if the impostor has
+            // sent entries: by index and term, they look like the member's.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -49,7 +49,7 @@ internal sealed class Follower(CoreState state) : Role(state)
             _reads.FailAll();
             _matchIndex = 0;
             _leaderCommit = 0;
-            _owedPrevLogIndex = -1;
+            _ackPrevLogIndex = -1;
         }
 
         _leader = leader;
@@ -83,7 +83,7 @@ internal sealed class Follower(CoreState state) : Role(state)
                 break;
             case ReadIndexResponse response when response.From == _leader:
                 LearnCommit(response.Index);
-                _reads.Answered(response);
+                _reads.OnResponse(response);
                 break;
             case TimeoutNow when State.IsVoter && State.MayLead && !State.IsDiskStuck:
                 // The leader is waiting for this, so skip the pre-vote and the election timeout (thesis §3.10).
@@ -93,13 +93,13 @@ internal sealed class Follower(CoreState state) : Role(state)
         return this;
     }
 
-    public override void ReadIndex(ReadId id) => _reads.Ask(id, _leader);
+    public override void ReadIndex(ReadId id) => _reads.Request(id, _leader);
 
     /// <summary>Called when a snapshot has replaced the log. Its entries are committed, so the leader has them too.</summary>
     public void Installed(SnapshotMetadata snapshot, bool wasReset)
     {
         _matchIndex = Math.Max(_matchIndex, snapshot.LastIncluded.Index);
-        _owedPrevLogIndex = -1;
+        _ackPrevLogIndex = -1;
         if (_leader.IsNone)
         {
             return;
@@ -118,7 +118,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override void PrepareReady()
     {
-        if (_owedPrevLogIndex >= 0 && State.Output.NeedsDisk)
+        if (_ackPrevLogIndex >= 0 && State.Output.NeedsDisk)
         {
             State.Output.SendAfterPersist(Acknowledgement());
         }
@@ -127,7 +127,7 @@ internal sealed class Follower(CoreState state) : Role(state)
     public override void FinishReady()
     {
         // The log already held everything and nothing new is to be written. The response waits for the request in progress, or is sent at once.
-        if (_owedPrevLogIndex >= 0 && State.Durability.DurableIndex >= _owedMatchIndex)
+        if (_ackPrevLogIndex >= 0 && State.Durability.DurableIndex >= _ackMatchIndex)
         {
             State.Output.Send(Acknowledgement());
         }
@@ -135,9 +135,9 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private AppendEntriesResponse Acknowledgement()
     {
-        var response = new AppendEntriesResponse(State.Id, _leader, State.Term, true, _owedPrevLogIndex, _owedMatchIndex, EntryId.Zero);
-        _owedPrevLogIndex = -1;
-        _owedMatchIndex = 0;
+        var response = new AppendEntriesResponse(State.Id, _leader, State.Term, true, _ackPrevLogIndex, _ackMatchIndex, EntryId.Zero);
+        _ackPrevLogIndex = -1;
+        _ackMatchIndex = 0;
         return response;
     }
 
@@ -164,13 +164,13 @@ internal sealed class Follower(CoreState state) : Role(state)
         // Acknowledge only PrevLog and the entries in this request, even if the log has more: the request may be an old one that arrived late (thesis §3.5).
         long matchIndex = append.Batches.IsDefaultOrEmpty ? prev.Index : append.Batches[^1].LastIndex;
         _matchIndex = Math.Max(_matchIndex, matchIndex);
-        _owedPrevLogIndex = prev.Index;
-        _owedMatchIndex = Math.Max(_owedMatchIndex, matchIndex);
+        _ackPrevLogIndex = prev.Index;
+        _ackMatchIndex = Math.Max(_ackMatchIndex, matchIndex);
         LearnCommit(append.LeaderCommit);
     }
 
-    /// <summary>What the leader has committed is committed here too, as far as this log is known to match. Neither its own disk nor its acknowledgements
-    /// matter: a node whose disk hangs still answers reads.</summary>
+    /// <summary>Adopts the leader's commit index, as far as this log is known to match. The local disk does not matter, so a node whose disk hangs still serves
+    /// reads.</summary>
     public void LearnCommit(long leaderCommit)
     {
         _leaderCommit = Math.Max(_leaderCommit, leaderCommit);
@@ -206,10 +206,10 @@ internal sealed class Follower(CoreState state) : Role(state)
             return batch.LastIndex < log.Base.Index || batch.Last == log.Base;
         }
 
-        int place = log.PositionOf(batch.FirstIndex);
-        if (place < log.Count)
+        int position = log.PositionOf(batch.FirstIndex);
+        if (position < log.Count)
         {
-            EntryBatch held = log[place];
+            EntryBatch held = log[position];
             bool isSameRange = held.FirstIndex == batch.FirstIndex && held.LastIndex == batch.LastIndex;
             if (held.Term == batch.Term)
             {
@@ -223,13 +223,14 @@ internal sealed class Follower(CoreState state) : Role(state)
             }
         }
 
-        (long termBefore, long clusterTimeBefore) = place == 0 ? (log.Base.Term, log.BaseClusterTimeMs) : (log[place - 1].Term, log[place - 1].ClusterTimeMs);
+        (long termBefore, long clusterTimeBefore) =
+            position == 0 ? (log.Base.Term, log.BaseClusterTimeMs) : (log[position - 1].Term, log[position - 1].ClusterTimeMs);
         if (batch.Term < termBefore || batch.ClusterTimeMs < clusterTimeBefore)
         {
             return false;
         }
 
-        if (place < log.Count)
+        if (position < log.Count)
         {
             State.TruncateFrom(batch.FirstIndex);
         }
@@ -276,6 +277,6 @@ internal sealed class Follower(CoreState state) : Role(state)
             return;
         }
 
-        State.Output.Gathered.SnapshotChunks.Add(chunk);
+        State.Output.Pending.SnapshotChunks.Add(chunk);
     }
 }

@@ -7,7 +7,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Leads its term (Figure 2, rules for leaders).</summary>
+/// <summary>The leader role (Figure 2, rules for leaders).</summary>
 internal sealed class Leader : Role
 {
     private readonly Replicator _replicator;
@@ -15,8 +15,8 @@ internal sealed class Leader : Role
     private readonly MembershipChanges _membership;
     private readonly LeadershipTransfer _transfer;
     private readonly Func<Progress, long> _contactMs;
-    private readonly long _tookOfficeMs;
-    private readonly long _clusterTimeAtOfficeMs;
+    private readonly long _electedMs;
+    private readonly long _clusterTimeAtElectionMs;
     private readonly long _noOpIndex;
     private long _nextHeartbeatMs;
 
@@ -27,13 +27,13 @@ internal sealed class Leader : Role
         _rounds = new ReadIndexRounds(state, _replicator);
         _membership = new MembershipChanges(state, _replicator);
         _transfer = new LeadershipTransfer(state, _replicator);
-        _tookOfficeMs = state.NowMs;
+        _electedMs = state.NowMs;
         state.StepDownReason = StepDownReason.NewerTerm;
 
-        // The voters that elected it were in contact when it took office.
-        _contactMs = follower => Math.Max(follower.LastContactMs, _tookOfficeMs);
+        // The voters that elected it were in contact at the election.
+        _contactMs = follower => Math.Max(follower.LastContactMs, _electedMs);
         _nextHeartbeatMs = state.NowMs;
-        _clusterTimeAtOfficeMs = state.Log.LastClusterTimeMs;
+        _clusterTimeAtElectionMs = state.Log.LastClusterTimeMs;
         _noOpIndex = state.Log.Last.Index + 1;
     }
 
@@ -61,23 +61,23 @@ internal sealed class Leader : Role
 
     public override int ReadsWaiting => _rounds.ReadsWaiting;
 
-    /// <summary>Every node it sends entries to, ordered by id.</summary>
+    /// <summary>Every node that this leader sends entries to, ordered by id.</summary>
     public ReadOnlySpan<Progress> Followers => _replicator.Followers;
 
-    /// <summary>The voter it is handing over to; nobody if it is not.</summary>
+    /// <summary>The target of the leadership transfer; <see cref="NodeId.None"/> if there is none.</summary>
     public NodeId TransferTarget => _transfer.Target;
 
-    /// <summary>Whether enough voters had room in their logs at the last tick for a proposal to commit.</summary>
+    /// <summary>True if, at the last tick, enough voters had log space for a proposal to commit.</summary>
     public bool HasCapacityOnMajority { get; private set; } = true;
 
     /// <summary>True once the no-op of its term is applied.</summary>
     public bool IsEstablished => State.Log.AppliedIndex >= _noOpIndex;
 
-    // An entry of this term is committed, so the commit index now covers everything that earlier leaders answered (thesis §6.4).
+    // An entry of this term is committed, so the commit index now covers everything that earlier leaders acknowledged (thesis §6.4).
     private bool HasCommittedInTerm => State.CommitIndex >= _noOpIndex;
 
     // Cluster time continues from the last batch in this leader's log. Without a leader it stands still.
-    private long ClusterTimeMs => Math.Max(State.Log.LastClusterTimeMs, _clusterTimeAtOfficeMs + (State.NowMs - _tookOfficeMs));
+    private long ClusterTimeMs => Math.Max(State.Log.LastClusterTimeMs, _clusterTimeAtElectionMs + (State.NowMs - _electedMs));
 
     public override void Enter()
     {
@@ -92,7 +92,7 @@ internal sealed class Leader : Role
             State.Staleness.Prove(asOfMs);
         }
 
-        State.Output.Gathered.SnapshotsWanted.Clear();
+        State.Output.Pending.SnapshotsWanted.Clear();
         _rounds.FailAll();
     }
 
@@ -106,17 +106,17 @@ internal sealed class Leader : Role
 
         State.LeaderSeenMs = State.NowMs;
 
-        // A leader whose own disk hangs cannot count itself for a commit, so it hands over, unless nobody can take its place.
+        // A leader whose own disk hangs cannot count itself for a commit, so it transfers leadership, unless it is the only voter.
         if (State.IsDiskStuck && !State.Configuration.IsSoleVoter(State.Id))
         {
-            _transfer.AskBest();
+            _transfer.SendTimeoutNowToBest();
             return StepDown(StepDownReason.DiskStuck);
         }
 
         _membership.Tick();
-        _replicator.ForgetGone();
+        _replicator.DropRemoved();
         HasCapacityOnMajority = _replicator.HasCapacityOnMajority();
-        _transfer.SeekRoom();
+        _transfer.TransferIfShortOfCapacity();
 
         if (State.NowMs >= _nextHeartbeatMs)
         {
@@ -139,7 +139,7 @@ internal sealed class Leader : Role
         switch (message)
         {
             case AppendEntriesResponse response:
-                if (!_replicator.Answered(response))
+                if (!_replicator.OnResponse(response))
                 {
                     State.DroppedMessages++;
                 }
@@ -147,13 +147,13 @@ internal sealed class Leader : Role
                 AdvanceCommit();
                 break;
             case HeartbeatResponse response:
-                if (!_rounds.Answered(follower, response))
+                if (!_rounds.OnResponse(follower, response))
                 {
                     State.DroppedMessages++;
                     break;
                 }
 
-                _replicator.Revive(follower);
+                _replicator.OnHeartbeatResponse(follower);
                 break;
             case InstallSnapshotResponse response when response.LastIncluded.Index <= State.Log.Last.Index:
                 // The snapshot's sender reports the delivery; here the leader only remembers which snapshot it was.
@@ -168,33 +168,33 @@ internal sealed class Leader : Role
                 break;
         }
 
-        return StayUnlessVoteless();
+        return StepDownIfNotVoter();
     }
 
     public override Role Persisted()
     {
         AdvanceCommit();
-        return StayUnlessVoteless();
+        return StepDownIfNotVoter();
     }
 
     public override void PrepareReady()
     {
-        if (_membership.DecideByItself(HasCommittedInTerm) is { } next)
+        if (_membership.NextAutomaticChange(HasCommittedInTerm) is { } next)
         {
             Append(next);
         }
 
-        _rounds.AnswerQuestions(HasCommittedInTerm);
-        _rounds.HandOutConfirmed();
+        _rounds.ConfirmFollowerReads(HasCommittedInTerm);
+        _rounds.ReleaseConfirmed();
         if (_rounds.StartRoundIfWanted(HasCommittedInTerm))
         {
             // In a cluster of one, a round ends as soon as it begins.
-            _rounds.HandOutConfirmed();
+            _rounds.ReleaseConfirmed();
         }
 
         _replicator.SendEntries();
         _replicator.AnnounceCommit();
-        _transfer.GoOn();
+        _transfer.Advance();
     }
 
     public override ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long lengthBytes)
@@ -204,7 +204,7 @@ internal sealed class Leader : Role
             return new ProposeResult(ProposeStatus.NotLeader, 0, 0);
         }
 
-        // The unapplied bytes drop to 0 whenever everything is applied, so even a single proposal above the limit gets its turn.
+        // The unapplied bytes drop to 0 whenever everything is applied, so even a single proposal above the limit is accepted eventually.
         if (State.Log.UnappliedBytes > 0 && State.Log.UnappliedBytes + lengthBytes > State.Options.MaxUnappliedBytes)
         {
             return new ProposeResult(ProposeStatus.Overloaded, 0, 0);
@@ -249,7 +249,7 @@ internal sealed class Leader : Role
 
     public override TransferStatus TransferLeadership(NodeId target) => _transfer.Begin(target);
 
-    public override bool AwaitsAnswersOf(NodeId node) => _replicator.Find(node) is not null;
+    public override bool ExpectsResponsesFrom(NodeId node) => _replicator.Find(node) is not null;
 
     /// <summary>Called when entries that were requested from the log on disk have arrived.</summary>
     public void LogFetched(LogFetchResponse fetched) => _replicator.LogFetched(fetched);
@@ -270,8 +270,8 @@ internal sealed class Leader : Role
         }
     }
 
-    /// <summary>How long ago a quorum was known to follow this leader, in milliseconds: its applied state is at most that old. -1 if that cannot be
-    /// said, because no quorum has answered yet or a committed entry is not applied here.</summary>
+    /// <summary>How long ago a quorum was known to follow this leader, in milliseconds: its applied state is at most that old. -1 if unknown, because no quorum
+    /// has responded yet or a committed entry is not applied here.</summary>
     public long QuorumAgeMs(long nowMs)
     {
         if (FreshAsOfMs() is not (>= 0 and long asOfMs))
@@ -340,7 +340,7 @@ internal sealed class Leader : Role
 
     // A leader without a vote has one thing left to commit, and does not count itself for that: the change that removes it (thesis §4.2.2) or, if it is a
     // learner, the first entry of its term. Then it steps down. The voter with the longest log takes over without waiting for a timeout.
-    private Role StayUnlessVoteless()
+    private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)
         {
@@ -348,7 +348,7 @@ internal sealed class Leader : Role
         }
 
         _rounds.Broadcast(HasCommittedInTerm);
-        _transfer.AskBest();
+        _transfer.SendTimeoutNowToBest();
         return StepDown(StepDownReason.NotVoter);
     }
 }

@@ -4,22 +4,22 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Hands leadership over (thesis §3.10): the leader takes no new proposals, sends the target the rest of the log, and asks it to campaign at
-/// once. If no other leader appears within a lower election timeout, the leader carries on.</summary>
+/// <summary>Transfers leadership (thesis §3.10): the leader takes no new proposals, sends the target the rest of the log, and asks it to campaign at once. If
+/// no other leader appears within a minimum election timeout, the transfer is aborted.</summary>
 internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 {
-    /// <summary>How many upper election timeouts to wait between two attempts to find a voter with room. During an attempt nothing is proposed.</summary>
+    /// <summary>The pause between two transfers for lack of capacity, in maximum election timeouts. Proposals are refused during a transfer.</summary>
     private const int SearchPauseTimeouts = 5;
 
     private long _nextSearchMs = long.MaxValue;
     private long _deadlineMs;
-    private bool _isAsked;
+    private bool _isTimeoutNowSent;
 
-    /// <summary>The target; nobody if no transfer is in progress.</summary>
+    /// <summary>The target; <see cref="NodeId.None"/> if no transfer is in progress.</summary>
     public NodeId Target { get; private set; }
 
     /// <summary>Starts a transfer.</summary>
-    /// <param name="target">The voter that should lead, or nobody to let the leader choose.</param>
+    /// <param name="target">The voter that should lead, or <see cref="NodeId.None"/> to let the leader choose.</param>
     public TransferStatus Begin(NodeId target)
     {
         if (target == state.Id)
@@ -38,7 +38,7 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
             return TransferStatus.NoSuchVoter;
         }
 
-        if (!IsQuick(successor))
+        if (!IsReadyForTransfer(successor))
         {
             return TransferStatus.Lagging;
         }
@@ -46,12 +46,12 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         Target = successor.Id;
         state.StepDownReason = StepDownReason.Transfer;
         _deadlineMs = state.NowMs + state.Options.MinElectionTimeoutMs;
-        _isAsked = false;
+        _isTimeoutNowSent = false;
         return TransferStatus.Started;
     }
 
-    /// <summary>Asks the target to campaign once it has the whole log, and gives up when the time is over.</summary>
-    public void GoOn()
+    /// <summary>Asks the target to campaign once it has the whole log, and aborts the transfer at the deadline.</summary>
+    public void Advance()
     {
         if (Target.IsNone)
         {
@@ -65,20 +65,19 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
             return;
         }
 
-        if (!_isAsked && successor.MatchIndex == state.Log.Last.Index)
+        if (!_isTimeoutNowSent && successor.MatchIndex == state.Log.Last.Index)
         {
-            _isAsked = true;
+            _isTimeoutNowSent = true;
             state.Output.Send(new TimeoutNow(state.Id, Target, state.Term));
         }
     }
 
-    /// <summary>A leader that is short of room hands over to a voter that has it. If there is none, it carries on: reads need a leader, and so does
-    /// freeing room.</summary>
-    public void SeekRoom()
+    /// <summary>Starts a transfer if this leader lacks capacity and a voter has some. Otherwise the leader stays, because reads and deletes need one.</summary>
+    public void TransferIfShortOfCapacity()
     {
         if (state.Capacity.IsEnough || _nextSearchMs == long.MaxValue)
         {
-            // Members that hold the same data run short at the same time. Two heartbeats later each has reported whether it has room.
+            // Members that hold the same data run short at the same time. Two heartbeats later each has reported its capacity.
             _nextSearchMs = state.Capacity.IsEnough ? long.MaxValue : state.NowMs + (2L * state.Options.HeartbeatIntervalMs);
         }
         else if (state.NowMs >= _nextSearchMs && Best() is { Capacity.IsEnough: true, MayLead: true } successor)
@@ -91,7 +90,7 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 
     /// <summary>Asks the best voter to campaign at once, even if it lacks entries, because this leader is stepping down now. An election decides, so no
     /// committed entry can be lost.</summary>
-    public void AskBest()
+    public void SendTimeoutNowToBest()
     {
         if (Best() is { } successor)
         {
@@ -99,14 +98,14 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    // The best voter that answers. Among equals the one with the longest log, then the lowest id.
+    // The best voter that responds. Among equals the one with the longest log, then the lowest id.
     private Progress? Best()
     {
         Progress? best = null;
         foreach (Progress follower in replicator.Followers)
         {
-            if (state.Configuration.KeepsVote(follower.Id) && IsQuick(follower)
-                && (best is null || (Fitness(follower), follower.MatchIndex).CompareTo((Fitness(best), best.MatchIndex)) > 0))
+            if (state.Configuration.KeepsVote(follower.Id) && IsReadyForTransfer(follower)
+                && (best is null || (Rank(follower), follower.MatchIndex).CompareTo((Rank(best), best.MatchIndex)) > 0))
             {
                 best = follower;
             }
@@ -115,9 +114,9 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         return best;
     }
 
-    private static int Fitness(Progress follower) => !follower.MayLead ? 0 : follower.Capacity.IsEnough ? 2 : 1;
+    private static int Rank(Progress follower) => !follower.MayLead ? 0 : follower.Capacity.IsEnough ? 2 : 1;
 
-    // True if a transfer to this follower would be quick: the entries it lacks are on their way, and it answered within the last lower election timeout.
-    private bool IsQuick(Progress follower) => follower.State == ProgressState.Replicate && follower.LastContactMs >= 0
+    // True if a transfer to this follower would be quick: the entries it lacks are in flight, and it responded within the last minimum election timeout.
+    private bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && follower.LastContactMs >= 0
         && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs;
 }

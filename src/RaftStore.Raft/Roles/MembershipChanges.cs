@@ -5,14 +5,14 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The leader's part in membership changes (thesis ch. 4): which change may begin, which configuration it leads to, and what the leader does
-/// by itself. It ends joint configurations, and promotes learners that have caught up.</summary>
+/// <summary>The leader's side of membership changes (thesis ch. 4). It validates requests, leaves joint configurations, and promotes learners that have caught
+/// up.</summary>
 internal sealed class MembershipChanges(CoreState state, Replicator replicator)
 {
-    private Configuration InForce => state.Configuration;
+    private Configuration Current => state.Configuration;
 
-    /// <summary>True if no change is in progress: the configuration in force is committed and not joint.</summary>
-    private bool IsSettled => !InForce.IsJoint && state.ConfigurationIndex <= state.CommitIndex;
+    /// <summary>True if no change is in progress: the active configuration is committed and not joint.</summary>
+    private bool IsSettled => !Current.IsJoint && state.ConfigurationIndex <= state.CommitIndex;
 
     /// <summary>The configuration that a requested change leads to.</summary>
     /// <param name="hasCommittedInTerm">Whether an entry of the leader's term is committed.</param>
@@ -39,21 +39,21 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
         };
     }
 
-    /// <summary>What the leader should append by itself now: the end of a joint configuration whose beginning has committed, or the start of a
-    /// learner's promotion. Null if nothing.</summary>
-    public Configuration? DecideByItself(bool hasCommittedInTerm)
+    /// <summary>The configuration to append without a request: the end of a committed joint configuration, or a learner's promotion. Null if there is
+    /// none.</summary>
+    public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
         {
             return null;
         }
 
-        if (InForce.IsJoint)
+        if (Current.IsJoint)
         {
-            return InForce.Leave();
+            return Current.Leave();
         }
 
-        foreach (Member learner in InForce.Learners)
+        foreach (Member learner in Current.Learners)
         {
             if (learner.AutoPromote && Promote(learner) is (MembershipStatus.Appended, { } next))
             {
@@ -74,16 +74,16 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
     }
 
     /// <summary>True if that learner could become a voter without a gap.</summary>
-    public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && Answers(follower.Id);
+    public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && IsResponsive(follower.Id);
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(AddLearner add)
     {
-        if (!add.Replaces.IsNone && !InForce.KeepsVote(add.Replaces))
+        if (!add.Replaces.IsNone && !Current.KeepsVote(add.Replaces))
         {
             return (MembershipStatus.NoSuchMember, null, add.Replaces);
         }
 
-        foreach (Member member in InForce.Members)
+        foreach (Member member in Current.Members)
         {
             if (member.Id != add.Replaces && IsTaken(member, add.Name, add.PeerAddress))
             {
@@ -91,28 +91,28 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
             }
         }
 
-        if (InForce.Members.Length >= ConfigurationCodec.MaxMembers)
+        if (Current.Members.Length >= ConfigurationCodec.MaxMembers)
         {
             return (MembershipStatus.TooManyMembers, null, NodeId.None);
         }
 
-        var learner = new Member(InForce.NextId, add.Name, add.PeerAddress, add.ClientAddress)
+        var learner = new Member(Current.NextId, add.Name, add.PeerAddress, add.ClientAddress)
         {
             Instance = add.Instance,
             AutoPromote = add.AutoPromote,
             Replaces = add.Replaces,
         };
-        return (MembershipStatus.Appended, InForce.WithLearner(learner), learner.Id);
+        return (MembershipStatus.Appended, Current.WithLearner(learner), learner.Id);
     }
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(PromoteLearner promote)
     {
-        if (InForce.Find(promote.Id) is not { } learner)
+        if (Current.Find(promote.Id) is not { } learner)
         {
             return (MembershipStatus.NoSuchMember, null, promote.Id);
         }
 
-        if (!InForce.IsLearner(promote.Id))
+        if (!Current.IsLearner(promote.Id))
         {
             return (MembershipStatus.NotALearner, null, promote.Id);
         }
@@ -128,36 +128,36 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
             return (MembershipStatus.NotCaughtUp, null);
         }
 
-        NodeId[] voters = [.. InForce.VoterIds.Where(voter => voter != learner.Replaces), learner.Id];
-        return CanCommit(voters) ? (MembershipStatus.Appended, InForce.Enter(voters)) : (MembershipStatus.WouldLoseQuorum, null);
+        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != learner.Replaces), learner.Id];
+        return CanCommit(voters) ? (MembershipStatus.Appended, Current.Enter(voters)) : (MembershipStatus.WouldLoseQuorum, null);
     }
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(RemoveMember remove)
     {
-        if (!InForce.IsMember(remove.Id))
+        if (!Current.IsMember(remove.Id))
         {
             return (MembershipStatus.NoSuchMember, null, remove.Id);
         }
 
-        if (InForce.IsLearner(remove.Id))
+        if (Current.IsLearner(remove.Id))
         {
-            return (MembershipStatus.Appended, InForce.WithoutLearner(remove.Id), remove.Id);
+            return (MembershipStatus.Appended, Current.WithoutLearner(remove.Id), remove.Id);
         }
 
-        NodeId[] voters = [.. InForce.VoterIds.Where(voter => voter != remove.Id)];
+        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != remove.Id)];
         if (voters.Length == 0)
         {
             return (MembershipStatus.NoVoterLeft, null, remove.Id);
         }
 
-        // Only one of two voters would remain, and if that one failed, the cluster would stop. Nobody should end up there by accident.
+        // Only one of two voters would remain, and if that one failed, the cluster would stop. That needs Force.
         bool isRisky = voters.Length == 1 || !CanCommit(voters);
-        return isRisky && !remove.Force ? (MembershipStatus.WouldLoseQuorum, null, remove.Id) : (MembershipStatus.Appended, InForce.Enter(voters), remove.Id);
+        return isRisky && !remove.Force ? (MembershipStatus.WouldLoseQuorum, null, remove.Id) : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
     }
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(UpdateMember update)
     {
-        if (InForce.Find(update.Id) is not { } member)
+        if (Current.Find(update.Id) is not { } member)
         {
             return (MembershipStatus.NoSuchMember, null, update.Id);
         }
@@ -167,7 +167,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
             return (MembershipStatus.ClaimedByAnother, null, update.Id);
         }
 
-        foreach (Member other in InForce.Members)
+        foreach (Member other in Current.Members)
         {
             if (other.Id != update.Id && other.Id != member.Replaces && other.Replaces != update.Id
                 && (other.PeerAddress == update.PeerAddress || other.Name == update.Name))
@@ -183,15 +183,15 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
             ClientAddress = update.ClientAddress ?? member.ClientAddress,
             Instance = update.Instance ?? member.Instance,
         };
-        return updated == member ? (MembershipStatus.Unchanged, null, update.Id) : (MembershipStatus.Appended, InForce.With(updated), update.Id);
+        return updated == member ? (MembershipStatus.Unchanged, null, update.Id) : (MembershipStatus.Appended, Current.With(updated), update.Id);
     }
 
     private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
         || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
 
-    // True if a majority of these voters answer. Otherwise the change itself might commit, but nothing after it.
-    private bool CanCommit(NodeId[] voters) => voters.Count(Answers) >= Majority.Of(voters.Length);
+    // True if a majority of these voters respond. Otherwise the change itself might commit, but nothing after it.
+    private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
 
-    private bool Answers(NodeId voter) => voter == state.Id
+    private bool IsResponsive(NodeId voter) => voter == state.Id
         || (replicator.Find(voter) is { LastContactMs: >= 0 } follower && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs);
 }

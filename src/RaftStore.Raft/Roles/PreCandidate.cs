@@ -3,7 +3,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Asks whether it could win an election before it raises any term (thesis §9.6). So a node that was cut off, or that hears everyone except the
+/// <summary>Asks whether it could win an election before it raises any term (thesis §9.6). So a node that was truncated, or that hears everyone except the
 /// leader, does not disturb the others.</summary>
 internal sealed class PreCandidate : Role
 {
@@ -20,8 +20,8 @@ internal sealed class PreCandidate : Role
     public override void Enter()
     {
         State.Election.Reset();
-        _campaign.Tally.Answered(State.Id, granted: true);
-        _campaign.Ask();
+        _campaign.Tally.OnResponse(State.Id, granted: true);
+        _campaign.Request();
     }
 
     public override Role Tick()
@@ -31,7 +31,7 @@ internal sealed class PreCandidate : Role
             return StartCampaign();
         }
 
-        _campaign.AskAgainWhenDue();
+        _campaign.RetryWhenDue();
         return this;
     }
 
@@ -42,7 +42,7 @@ internal sealed class PreCandidate : Role
             case PreVoteResponse { VoteGranted: true } response:
                 // A refusal is not final: the voter may have heard its leader a moment ago and never hear it again. So only grants are recorded, and
                 // the others are asked again at the next heartbeat interval.
-                _campaign.Tally.Answered(response.From, granted: true);
+                _campaign.Tally.OnResponse(response.From, granted: true);
                 return _campaign.Tally.IsWon ? new Candidate(State) : this;
             case ReadIndexRequest request:
                 RefuseRead(request);

@@ -12,14 +12,13 @@ internal abstract class Role(CoreState state)
     /// <summary>The state that all roles share.</summary>
     protected CoreState State { get; } = state;
 
-    /// <summary>Its name.</summary>
     public abstract RaftRole Kind { get; }
 
     /// <summary>The leader of this term, if known.</summary>
     public virtual NodeId LeaderId => NodeId.None;
 
-    /// <summary>True if a working leader was heard from within the lower election timeout. Then another node's campaign can only be a disturbance
-    /// (thesis §4.2.3).</summary>
+    /// <summary>True if a working leader was heard from within the minimum election timeout. Then another node's campaign can only be disruptive (thesis
+    /// §4.2.3).</summary>
     public virtual bool IsInContactWithLeader => false;
 
     /// <summary>The number of reads waiting for a confirmation.</summary>
@@ -35,7 +34,6 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>Called at every tick.</summary>
     public abstract Role Tick();
 
     /// <summary>Handles a message of the current term.</summary>
@@ -55,25 +53,21 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>Appends commands.</summary>
     public virtual ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long lengthBytes) => new(ProposeStatus.NotLeader, 0, 0);
 
-    /// <summary>Asks for a read index.</summary>
-    public virtual void ReadIndex(ReadId id) => State.Output.Gathered.FailedReads.Add(new FailedRead(id));
+    public virtual void ReadIndex(ReadId id) => State.Output.Pending.FailedReads.Add(new FailedRead(id));
 
     /// <summary>Called when the connection to a peer broke.</summary>
     public virtual void PeerUnreachable(NodeId peer)
     {
     }
 
-    /// <summary>Changes the members.</summary>
     public virtual MembershipResult ChangeMembership(MembershipChange change) => new(MembershipStatus.NotLeader, NodeId.None, 0, 0);
 
-    /// <summary>Hands leadership over.</summary>
     public virtual TransferStatus TransferLeadership(NodeId target) => TransferStatus.NotLeader;
 
-    /// <summary>True if that node's answer is still expected although it is no longer a member.</summary>
-    public virtual bool AwaitsAnswersOf(NodeId node) => false;
+    /// <summary>True if that node's response is still expected although it is no longer a member.</summary>
+    public virtual bool ExpectsResponsesFrom(NodeId node) => false;
 
     /// <summary>Called when the transfer of a snapshot to a peer has ended, successfully or not.</summary>
     public virtual void SnapshotSendingEnded(NodeId peer)
@@ -98,7 +92,7 @@ internal abstract class Role(CoreState state)
         return !State.Capacity.IsEnough && State.Election.TryYield() ? this : new PreCandidate(State);
     }
 
-    /// <summary>Answers a read that reached a node which does not lead.</summary>
+    /// <summary>Refuses a ReadIndex request, because this node is not the leader.</summary>
     protected void RefuseRead(ReadIndexRequest request)
         => State.Output.Send(new ReadIndexResponse(State.Id, request.From, State.Term, request.Id, -1));
 }

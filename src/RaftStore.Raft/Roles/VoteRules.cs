@@ -6,10 +6,10 @@ namespace RaftStore.Raft.Roles;
 /// <summary>Decides how a node votes. The rules are the same in every role; only whether the node is in contact with a leader depends on the role.</summary>
 internal static class VoteRules
 {
-    /// <summary>Answers a pre-vote (thesis §9.6). Nothing on this node changes: not its term, not its vote, and above all not the time when it last
-    /// heard a leader.</summary>
-    /// <param name="mayGrant">False if the real vote would be refused too, because there is a leader or the candidate's term would not be believed.</param>
-    public static void Answer(PreVoteRequest request, CoreState state, bool mayGrant)
+    /// <summary>Responds to a pre-vote (thesis §9.6). Nothing on this node changes: not its term, not its vote, and above all not the time when it last heard a
+    /// leader.</summary>
+    /// <param name="mayGrant">False if the real vote would be refused too, because there is a leader or the candidate's term would not be accepted.</param>
+    public static void Respond(PreVoteRequest request, CoreState state, bool mayGrant)
     {
         bool couldVote = request.Term > state.Term
             || (request.Term == state.Term && (state.HardState.VotedFor.IsNone || state.HardState.VotedFor == request.From));
@@ -17,9 +17,9 @@ internal static class VoteRules
         state.Output.Send(new PreVoteResponse(state.Id, request.From, granted ? request.Term : state.Term, granted));
     }
 
-    /// <summary>Answers a RequestVote of the current term (Figure 2, RequestVote, receiver).</summary>
+    /// <summary>Responds to a RequestVote of the current term (Figure 2, RequestVote, receiver).</summary>
     /// <returns>True if it granted the vote.</returns>
-    public static bool Answer(VoteRequest request, CoreState state)
+    public static bool Respond(VoteRequest request, CoreState state)
     {
         NodeId votedFor = state.HardState.VotedFor;
         bool granted = (votedFor.IsNone || votedFor == request.From) && request.LastLog.IsAtLeastAsUpToDateAs(state.Log.Last);
@@ -28,7 +28,7 @@ internal static class VoteRules
             state.Vote(request.From);
         }
 
-        // If the vote was granted just now, it is not on disk yet, and the answer waits until it is.
+        // If the vote was granted just now, it is not on disk yet, and the response waits until it is.
         state.Output.Send(new VoteResponse(state.Id, request.From, state.Term, granted));
         return granted;
     }

@@ -4,8 +4,8 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>The state a node has in every role: Figure 2's state on all servers, and the work that follows from each change. Roles change it only through
-/// these methods, so every change gets written to disk.</summary>
+/// <summary>The state that all roles share (Figure 2, state on all servers). Roles change it only through these methods, so every change reaches the
+/// disk.</summary>
 internal sealed class CoreState
 {
     private readonly ConfigurationLog _configurations;
@@ -43,20 +43,20 @@ internal sealed class CoreState
 
     public NodeId Id => Options.Id;
 
-    /// <summary>The members in force: those of the last configuration in the log, committed or not.</summary>
+    /// <summary>The active configuration: the last one in the log, committed or not.</summary>
     public Configuration Configuration => _configurations.Current;
 
     /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
     public long ConfigurationIndex => _configurations.CurrentIndex;
 
-    /// <summary>True if this node has a vote in the configuration in force.</summary>
+    /// <summary>True if this node has a vote in the active configuration.</summary>
     public bool IsVoter => Configuration.IsVoter(Id);
 
-    /// <summary>True if this node may campaign: it has a vote, or it may hold the only log that can win an election. A node without a vote does not
-    /// count itself, and hands over as soon as it can.</summary>
+    /// <summary>True if this node may campaign: it is a voter, or it may hold the only log that can win an election. A non-voter does not count itself, and
+    /// transfers leadership as soon as it can.</summary>
     public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
 
-    // The last configuration it knows to be committed gave it a vote, and the one that removes it is not committed (thesis §4.2.2 and its Figure 4.6).
+    // This node is a voter in the last committed configuration, and the one that removes it is not committed (thesis §4.2.2 and its Figure 4.6).
     private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
 
     // This is a learner, and its log may be newer than the voters' logs. If a voter already has the learner's promotion in its log, uncommitted, it needs the
@@ -71,7 +71,7 @@ internal sealed class CoreState
 
     public DurabilityTracker Durability { get; }
 
-    /// <summary>The work to do next, outside the core.</summary>
+    /// <summary>Builds the next <see cref="Ready"/>.</summary>
     public ReadyBuilder Output { get; }
 
     public StalenessTracker Staleness { get; }
@@ -96,18 +96,18 @@ internal sealed class CoreState
     /// <summary>Why this node last stopped leading. While it leads: the reason to report if another node takes over now.</summary>
     public StepDownReason StepDownReason { get; set; }
 
-    /// <summary>What this node has room for.</summary>
+    /// <summary>Whether this node has log space and memory left.</summary>
     public Capacity Capacity { get; set; } = Capacity.Enough;
 
-    /// <summary>While true, nothing is handed out to be applied.</summary>
+    /// <summary>While true, <see cref="NextToApply"/> returns nothing.</summary>
     public bool IsApplyPaused { get; set; }
 
-    /// <summary>How many messages were dropped because they made no sense.</summary>
+    /// <summary>The number of invalid messages that were dropped.</summary>
     public long DroppedMessages { get; set; }
 
-    /// <summary>True if this node's own disk has been silent for so long that the node cannot lead or usefully be elected: it could not even make its
-    /// vote durable.</summary>
-    public bool IsDiskStuck => Durability.SilentSinceMs is >= 0 and long since && NowMs - since > Options.MaxElectionTimeoutMs;
+    /// <summary>True if the disk has completed nothing for the maximum election timeout. The node then neither leads nor campaigns, because it could not even
+    /// persist its vote.</summary>
+    public bool IsDiskStuck => Durability.StalledSinceMs is >= 0 and long since && NowMs - since > Options.MaxElectionTimeoutMs;
 
     /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
     public long Truncations { get; private set; }
@@ -119,7 +119,7 @@ internal sealed class CoreState
         Persist(new HardState(term, NodeId.None));
     }
 
-    /// <summary>Gives this node's vote of the current term (thesis §3.4: first come, first served, one per term).</summary>
+    /// <summary>Grants this node's vote in the current term (thesis §3.4: first come, first served, one per term).</summary>
     public void Vote(NodeId candidate)
     {
         Invariant.Check(HardState.VotedFor.IsNone || HardState.VotedFor == candidate, $"a second vote in term {Term}: {HardState.VotedFor}, then {candidate}");
@@ -161,7 +161,7 @@ internal sealed class CoreState
         }
     }
 
-    /// <summary>True if <paramref name="id"/> is a member in any configuration that this node knows, in force or not, unless it <see cref="IsRemoved"/>.
+    /// <summary>True if <paramref name="id"/> is a member in any configuration that this node knows, active or not, unless it <see cref="IsRemoved"/>.
     /// </summary>
     public bool Knows(NodeId id) => _configurations.Knows(id) && !IsRemoved(id);
 
@@ -172,8 +172,8 @@ internal sealed class CoreState
     public Configuration ConfigurationAt(long index) => _configurations.At(index);
 
     /// <summary>The batch after that entry, if it may be applied. Otherwise null.</summary>
-    /// <remarks>Committed is enough: a majority has the entry on disk, so it can never be truncated, even if this node's own disk loses it in a crash.
-    /// What this node tells others that it has still depends on its own disk.</remarks>
+    /// <remarks>Committed is enough: a majority has the entry on disk, so it can never be truncated, even if this node's own disk loses it in a crash. But the
+    /// node still acknowledges only entries that its own disk has.</remarks>
     public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !IsApplyPaused ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
     /// <summary>Records that the disk has finished that request and all before it.</summary>
@@ -222,7 +222,7 @@ internal sealed class CoreState
         }
         else
         {
-            // What is still being written belongs to the discarded log and may not count (thesis §5.3).
+            // Writes in progress belong to the discarded log and must not count (thesis §5.3).
             Truncations++;
             Durability.Truncated(last.Index + 1);
             Durability.Covered(last.Index);
@@ -234,7 +234,7 @@ internal sealed class CoreState
         return !keepsSuffix;
     }
 
-    // A durable snapshot has everything up to that entry, so the log on disk need not.
+    // A durable snapshot has everything up to that entry, so the log on disk can do without it.
     private void Cover(long index)
     {
         Durability.Covered(index);

@@ -3,7 +3,7 @@ namespace RaftStore.Raft.State;
 /// <summary>Decides when a node without a leader campaigns. Every timeout is drawn again, so that split votes do not repeat (thesis §3.4).</summary>
 internal sealed class ElectionTimer(RaftOptions options, CoreState state)
 {
-    /// <summary>How many times in a row a node without room lets the others go first. If no node has room, one must still lead.</summary>
+    /// <summary>How many times in a row a node without capacity lets the others campaign first. If no node has capacity, one must still lead.</summary>
     private const int MaxYields = 2;
 
     private readonly Prng _prng = new(options.Seed);
@@ -13,7 +13,7 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     /// <summary>True once the timeout has passed.</summary>
     public bool IsDue => state.NowMs >= _deadlineMs;
 
-    /// <summary>Starts a new timeout, between the lower and the upper election timeout.</summary>
+    /// <summary>Starts a new timeout, between the minimum and the maximum election timeout.</summary>
     public void Reset()
     {
         _yields = 0;
@@ -21,7 +21,7 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     }
 
     /// <summary>Waits for one more timeout, so that another node may campaign first.</summary>
-    /// <returns>False if it has already done so often enough.</returns>
+    /// <returns>False after <see cref="MaxYields"/> times in a row.</returns>
     public bool TryYield()
     {
         if (_yields == MaxYields)

@@ -2,8 +2,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Holds messages until this node's disk has finished the write they wait for. The code that carries out a <see cref="Ready"/> keeps one of
-/// these for <see cref="Ready.MessagesAfterPersist"/>. One thread at a time.</summary>
+/// <summary>Holds <see cref="Ready.MessagesAfterPersist"/> until the disk has finished the writes that they wait for. Not thread-safe.</summary>
 /// <param name="send">Sends a message.</param>
 public sealed class HeldMessages(Action<Message> send)
 {
@@ -34,7 +33,7 @@ public sealed class HeldMessages(Action<Message> send)
         }
     }
 
-    /// <summary>Sends the messages that waited for this write or an earlier one. Call it once the write is durable. Answers from a term that has since ended
+    /// <summary>Sends the messages that waited for this write or an earlier one. Call it once the write is durable. Responses from a term that has since ended
     /// are dropped: the entries they acknowledge may have been replaced, and a vote may never have been written.</summary>
     public void Persisted(PersistToken token, long currentTerm)
     {

@@ -6,7 +6,7 @@ namespace RaftStore.Raft.State;
 /// <summary>The state a node starts from, as read from its disk.</summary>
 public sealed class RaftInitialState
 {
-    /// <summary>The members as of <see cref="Base"/>: from the snapshot, from the founding, or as told to a node when it joined. Configurations in
+    /// <summary>The members as of <see cref="Base"/>: from the snapshot, from bootstrap, or as told to a node when it joined. Configurations in
     /// <see cref="Batches"/> replace them.</summary>
     public required Configuration Configuration { get; init; }
 

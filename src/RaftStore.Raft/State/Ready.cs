@@ -3,8 +3,8 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>One piece of work for the log writer. Requests are carried out in the order they were given, and the parts of each in the order listed
-/// here. The hard state is durable before any entry of its term.</summary>
+/// <summary>One piece of work for the log writer. Requests are executed in the order they were given, and the parts of each in the order listed here. The hard
+/// state is durable before any entry of its term.</summary>
 public sealed class PersistRequest
 {
     /// <summary>Passed to <see cref="Core.RaftNode.Persisted"/> once everything below is durable.</summary>
@@ -57,7 +57,7 @@ public sealed class Ready
     /// <summary>Reads that failed. To retry, ask again with a new id.</summary>
     public List<FailedRead> FailedReads { get; } = [];
 
-    /// <summary>Entries that followers lack and that are no longer in memory. Read them from the log on disk, off the pump's thread, and pass them to
+    /// <summary>Entries that followers lack and that are no longer in memory. Read them from the log on disk, off the event loop's thread, and pass them to
     /// <see cref="Core.RaftNode.LogFetched"/>.</summary>
     public List<LogFetchRequest> LogFetchRequests { get; } = [];
 

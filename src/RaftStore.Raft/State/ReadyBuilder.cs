@@ -15,11 +15,11 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     // The last index that the log on disk will have once every request so far is done.
     private long _requestedIndex = lastIndex;
 
-    // Two instances take turns, so that inputs can arrive while the caller is still working on the last one.
-    private Ready _handedOut = new();
+    // Two instances alternate, so that inputs can arrive while the caller is still working on the last one.
+    private Ready _taken = new();
 
     /// <summary>The work gathered so far.</summary>
-    public Ready Gathered { get; private set; } = new();
+    public Ready Pending { get; private set; } = new();
 
     /// <summary>True if the next <see cref="Ready"/> has work for the disk.</summary>
     public bool NeedsDisk => _hardState is not null || _resetTo is not null || _truncateFrom is not null || _batches.Count > 0;
@@ -32,12 +32,12 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     {
         if (IsHardStateDurable)
         {
-            Gathered.Messages.Add(message);
+            Pending.Messages.Add(message);
         }
         else
         {
             PersistToken write = _hardState is null ? durability.HardStateToken : durability.NextToken;
-            Gathered.MessagesAfterPersist.Add(new HeldMessage(write, message));
+            Pending.MessagesAfterPersist.Add(new HeldMessage(write, message));
         }
     }
 
@@ -45,7 +45,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     public void SendAfterPersist(Message message)
     {
         Invariant.Check(NeedsDisk, $"{message} waits for the disk, but nothing is to be written");
-        Gathered.MessagesAfterPersist.Add(new HeldMessage(durability.NextToken, message));
+        Pending.MessagesAfterPersist.Add(new HeldMessage(durability.NextToken, message));
     }
 
     /// <summary>Records that the term or vote has changed.</summary>
@@ -89,7 +89,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         }
 
         long last = _batches.Count > 0 ? _batches[^1].LastIndex : _requestedIndex;
-        Gathered.Persist = new PersistRequest
+        Pending.Persist = new PersistRequest
         {
             Token = durability.Requested(last, _hardState is not null, nowMs),
             HardState = _hardState,
@@ -110,12 +110,12 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     }
 
     /// <summary>Returns the gathered work, which stays valid until the next call.</summary>
-    public Ready HandOut()
+    public Ready Take()
     {
-        Ready ready = Gathered;
-        Gathered = _handedOut;
-        Gathered.Clear();
-        _handedOut = ready;
+        Ready ready = Pending;
+        Pending = _taken;
+        Pending.Clear();
+        _taken = ready;
         return ready;
     }
 }

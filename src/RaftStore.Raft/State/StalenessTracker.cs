@@ -13,7 +13,7 @@ internal sealed class StalenessTracker(long startMs)
     /// <summary>The applied state holds everything acknowledged before this monotonic time; -1 if that was never known.</summary>
     public long AsOfMs { get; private set; } = -1;
 
-    /// <summary>Takes the bound from a heartbeat. It counts once <paramref name="commitIndex"/> is applied.</summary>
+    /// <summary>Records the bound from a heartbeat. It takes effect once <paramref name="commitIndex"/> is applied.</summary>
     public void Offer(long asOfMs, long commitIndex, long appliedIndex)
     {
         if (asOfMs < startMs)

@@ -9,15 +9,15 @@ internal static class DurableFiles
     /// <summary>The path of a file in a directory, as <see cref="IFileSystem"/> writes it.</summary>
     internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
-    /// <summary>Creates a directory and its missing parents, each durable in its own parent. If a power cut could remove the directory, the node would believe
-    /// that it is new, or that it has no snapshots.</summary>
-    internal static void MakeDirectory(IFileSystem files, string path)
+    /// <summary>Creates a directory and its missing parents, each durable in its own parent. If a power failure could remove the directory, the node would
+    /// believe that it is new, or that it has no snapshots.</summary>
+    internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);
         string holder = parent is null ? "/" : parent.Length == 0 ? "." : parent;
         if (parent is { Length: > 0 } && !files.DirectoryExists(parent))
         {
-            MakeDirectory(files, parent);
+            CreateDirectory(files, parent);
         }
 
         files.CreateDirectory(path);
@@ -30,7 +30,7 @@ internal static class DurableFiles
     {
         string target = Combine(directory, name);
         string temporary = target + TemporarySuffix;
-        using (IFile file = CreateAnew(files, temporary))
+        using (IFile file = CreateOrReplace(files, temporary))
         {
             file.Write(0, content);
             file.DataSync();
@@ -41,7 +41,7 @@ internal static class DurableFiles
     }
 
     /// <summary>Creates a temporary file, replacing one that an earlier process left behind.</summary>
-    internal static IFile CreateAnew(IFileSystem files, string path)
+    internal static IFile CreateOrReplace(IFileSystem files, string path)
     {
         if (files.FileExists(path))
         {
@@ -66,7 +66,7 @@ internal static class DurableFiles
     /// <summary>Reads a whole file.</summary>
     /// <exception cref="DataDirectoryException">It is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. Nothing is
     /// allocated for it.</exception>
-    internal static byte[] ReadWhole(IFileSystem files, string path, int maxLengthBytes)
+    internal static byte[] ReadAll(IFileSystem files, string path, int maxLengthBytes)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
         long length = file.LengthBytes;

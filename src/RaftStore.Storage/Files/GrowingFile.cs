@@ -34,7 +34,7 @@ internal sealed class GrowingFile(IFile file) : IDisposable
     /// <summary>Rewrites the part of the file that an earlier process left after the bytes written so far. It may be readable from memory and counted
     /// as written, yet not be on the disk.</summary>
     /// <param name="leftBytes">Where the earlier process's part ends.</param>
-    internal void TakeOver(long leftBytes)
+    internal void RewriteExisting(long leftBytes)
     {
         byte[] piece = new byte[Math.Clamp(leftBytes - WrittenBytes, 0, MaxUnsyncedBytes)];
         int count = file.Read(WrittenBytes, piece);

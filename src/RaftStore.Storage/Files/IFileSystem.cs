@@ -14,9 +14,10 @@ public enum FileOpenMode
     CreateNew,
 }
 
-/// <summary>The disk as this product uses it; the simulator has its own. Every member reports every error, above all that of an fsync. Paths are
-/// absolute or relative to the file system's own root, with <c>/</c>.</summary>
-/// <remarks>Failures are <see cref="StorageIoException"/>, which names operation, path, offset and errno.</remarks>
+/// <summary>The file operations that RaftStore needs. <see cref="FileSystems.Default"/> is the local disk. Paths are absolute or relative, and <c>/</c>
+/// separates their parts.</summary>
+/// <remarks>Every error must be reported, above all that of a sync. Failures are <see cref="StorageIoException"/>, which names operation, path, offset and
+/// errno.</remarks>
 public interface IFileSystem
 {
     /// <summary>Opens or creates a file.</summary>
@@ -50,7 +51,7 @@ public interface IFileSystem
     /// <summary>Makes the names in a directory durable: files created, renamed and removed in it.</summary>
     void SyncDirectory(string directory);
 
-    /// <summary>Free bytes for files in that directory, as reported by the system; half of the largest number if there is no limit.</summary>
+    /// <summary>Free bytes for files in that directory, as reported by the system; <c>long.MaxValue / 2</c> if there is no limit.</summary>
     long FreeBytes(string directory);
 
     /// <summary>Takes a lock, which the system releases when the process ends. Creates the file if necessary.</summary>
@@ -58,10 +59,10 @@ public interface IFileSystem
     IDisposable? TryLock(string path);
 }
 
-/// <summary>An open file. One thread at a time.</summary>
+/// <summary>An open file. Not thread-safe.</summary>
 public interface IFile : IDisposable
 {
-    /// <summary>Its length in bytes.</summary>
+    /// <summary>The file's current length, including unsynced writes.</summary>
     long LengthBytes { get; }
 
     /// <summary>Fills <paramref name="target"/> from <paramref name="offsetBytes"/> onwards, up to the end of the file.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Something is wrong with a file. The message says which file, where in it, and what to do.</summary>
+/// <summary>A storage failure. The message names the file and the offset, and says what to do.</summary>
 public abstract class StorageException : Exception
 {
     /// <summary>Names the file and the offset.</summary>
@@ -61,7 +61,7 @@ public sealed class DataDirectoryException : StorageException
         Finding = finding;
     }
 
-    /// <summary>The reason alone.</summary>
+    /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 
     /// <summary>The finding, without advice for an operator. Use it for a file that belongs to no node.</summary>

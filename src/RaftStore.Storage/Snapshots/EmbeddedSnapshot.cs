@@ -5,7 +5,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Snapshots;
 
 /// <summary>A snapshot inside a file that etcd's client has saved.</summary>
-/// <remarks>The snapshot and the SHA-256 both begin at a multiple of 512 bytes; by the latter, etcd's client tells that the file is complete.
+/// <remarks>The snapshot and the SHA-256 both begin at a multiple of 512 bytes; etcd's client uses that alignment to check that the file is complete.
 /// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all before</code></remarks>
 public static class EmbeddedSnapshot
 {
@@ -16,7 +16,7 @@ public static class EmbeddedSnapshot
     private const int EndBytes = 2 * sizeof(long);
     private const ulong Magic = 0x31444150_50414E53;
 
-    /// <summary>What comes between the snapshot and the SHA-256.</summary>
+    /// <summary>The bytes between the snapshot and the SHA-256.</summary>
     /// <param name="snapshotBytes">The snapshot's length.</param>
     public static byte[] PaddingAfter(long snapshotBytes)
     {

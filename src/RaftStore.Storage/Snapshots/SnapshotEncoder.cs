@@ -9,18 +9,18 @@ namespace RaftStore.Storage.Snapshots;
 /// <summary>Receives the next bytes of a snapshot file, in order.</summary>
 public delegate void SnapshotSink(ReadOnlySpan<byte> bytes);
 
-/// <summary>Wraps a snapshot's content in the file's header, blocks and trailer. The bytes can go to a file, or to a client that keeps
-/// the file elsewhere. One thread at a time.</summary>
+/// <summary>Wraps a snapshot's content in the file's header, blocks and trailer. The bytes can go to a file, or to a client that keeps the file elsewhere. Not
+/// thread-safe.</summary>
 public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
 {
     /// <summary>The initial buffer size; it doubles up to a block. Most snapshots of a young cluster are small.</summary>
-    private const int FirstRoomBytes = 16 << 10;
+    private const int InitialBufferBytes = 16 << 10;
 
     private readonly SnapshotSink _sink;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
     /// <summary>Content that does not fill a block yet, after space for the block's header, so that both are written at once.</summary>
-    private byte[] _buffer = new byte[SnapshotFormat.BlockHeaderBytes + FirstRoomBytes];
+    private byte[] _buffer = new byte[SnapshotFormat.BlockHeaderBytes + InitialBufferBytes];
     private int _count;
     private uint _chain;
     private long _blockCount;
@@ -56,7 +56,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
-        EnsureRoom(sizeHint);
+        EnsureCapacity(sizeHint);
         return _buffer.AsMemory(SnapshotFormat.BlockHeaderBytes + _count);
     }
 
@@ -80,7 +80,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     /// <inheritdoc/>
     public void Dispose() => _hash.Dispose();
 
-    private void EnsureRoom(int sizeHint)
+    private void EnsureCapacity(int sizeHint)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(sizeHint);
         int needed = SnapshotFormat.BlockHeaderBytes + _count + Math.Max(sizeHint, 1);

@@ -7,7 +7,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>Reads a snapshot's content from start to end. One thread at a time.</summary>
+/// <summary>Reads a snapshot's content from start to end. Not thread-safe.</summary>
 public sealed class SnapshotFileReader : IDisposable
 {
     private readonly IFile _file;
@@ -56,10 +56,10 @@ public sealed class SnapshotFileReader : IDisposable
     /// <summary>What the snapshot includes, according to the file.</summary>
     public SnapshotMetadata Metadata { get; }
 
-    /// <summary>The cluster it belongs to.</summary>
+    /// <summary>The cluster that the snapshot belongs to.</summary>
     public ClusterId Cluster { get; }
 
-    /// <summary>Opens a snapshot file that is kept outside any data directory.</summary>
+    /// <summary>Opens a backup: a snapshot file outside any data directory.</summary>
     /// <exception cref="DataDirectoryException">Its header or trailer is damaged.</exception>
     /// <exception cref="StorageIoException">It cannot be read.</exception>
     public static SnapshotFileReader OpenBackup(IFileSystem files, string path) => new(files.Open(path, FileOpenMode.Read), path, cluster: null);

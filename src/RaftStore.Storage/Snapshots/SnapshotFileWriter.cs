@@ -5,7 +5,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>Writes a snapshot's content to a file. One thread at a time.</summary>
+/// <summary>Writes a snapshot's content to a file. Not thread-safe.</summary>
 public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
 {
     private readonly SnapshotStore _store;

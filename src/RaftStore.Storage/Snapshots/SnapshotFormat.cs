@@ -181,8 +181,8 @@ internal static class SnapshotFormat
 
         long blockCount = BinaryPrimitives.ReadInt64LittleEndian(trailer[8..]);
         long contentBytes = BinaryPrimitives.ReadInt64LittleEndian(trailer[16..]);
-        long room = offset - headerEnd;
-        if (blockCount < 0 || contentBytes < blockCount || blockCount > room / BlockHeaderBytes || contentBytes != room - (blockCount * BlockHeaderBytes))
+        long space = offset - headerEnd;
+        if (blockCount < 0 || contentBytes < blockCount || blockCount > space / BlockHeaderBytes || contentBytes != space - (blockCount * BlockHeaderBytes))
         {
             throw Damaged(path, offset + 8, $"its end claims {contentBytes} bytes in {blockCount} blocks, which does not match the file's length");
         }
@@ -213,7 +213,7 @@ internal static class SnapshotFormat
         if (configuration is null || last.Index <= 0 || last.Term <= 0 || clusterTimeMs < 0)
         {
             throw Damaged(path, offset + 24,
-                $"its header makes no sense: entry {last}, cluster time {clusterTimeMs} ms and a configuration of {length} bytes");
+                $"its header is invalid: entry {last}, cluster time {clusterTimeMs} ms and a configuration of {length} bytes");
         }
 
         return new SnapshotMetadata(last, clusterTimeMs, configuration, fileBytes);

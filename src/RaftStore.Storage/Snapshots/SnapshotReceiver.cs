@@ -42,7 +42,7 @@ internal sealed class SnapshotReceiver : IDisposable
             found.Dispose();
         }
 
-        return new SnapshotReceiver(DurableFiles.CreateAnew(files, path), metadata, foundBytes: 0);
+        return new SnapshotReceiver(DurableFiles.CreateOrReplace(files, path), metadata, foundBytes: 0);
     }
 
     /// <summary>True once every byte has been read back and matches its checksums.</summary>
@@ -65,7 +65,7 @@ internal sealed class SnapshotReceiver : IDisposable
 
         if (HeldBytes < _foundBytes)
         {
-            _file.TakeOver(_foundBytes);
+            _file.RewriteExisting(_foundBytes);
         }
     }
 

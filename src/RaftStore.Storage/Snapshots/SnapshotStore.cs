@@ -4,8 +4,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>The snapshots of a data directory. A file counts only under its final name, which it gets once its bytes are verified and durable (write,
-/// sync, rename, sync of the directory). One thread at a time.</summary>
+/// <summary>The snapshots of a data directory. A file counts only under its final name, which it gets once its bytes are verified and durable (write, sync,
+/// rename, sync of the directory). Not thread-safe.</summary>
 public sealed class SnapshotStore
 {
     /// <summary>How many files stay open for sending: one for each follower that can need a snapshot in a cluster of five.</summary>
@@ -34,7 +34,7 @@ public sealed class SnapshotStore
     {
         if (!files.DirectoryExists(directory))
         {
-            DurableFiles.MakeDirectory(files, directory);
+            DurableFiles.CreateDirectory(files, directory);
         }
 
         SnapshotStore store = OpenReadOnly(files, directory, cluster);
@@ -73,7 +73,7 @@ public sealed class SnapshotStore
     public SnapshotFileWriter Create(SnapshotMetadata metadata)
     {
         string temporaryName = SnapshotFormat.NameOf(metadata.LastIncluded) + DurableFiles.TemporarySuffix;
-        IFile file = DurableFiles.CreateAnew(_files, PathOf(temporaryName));
+        IFile file = DurableFiles.CreateOrReplace(_files, PathOf(temporaryName));
         try
         {
             return new SnapshotFileWriter(this, file, temporaryName, _cluster, metadata);
@@ -100,9 +100,9 @@ public sealed class SnapshotStore
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);
-        if (_sending.FindIndex(open => open.Snapshot.FileName == snapshot.FileName) is >= 0 and int place)
+        if (_sending.FindIndex(open => open.Snapshot.FileName == snapshot.FileName) is >= 0 and int position)
         {
-            CloseSending(place);
+            CloseSending(position);
         }
     }
 
@@ -111,8 +111,8 @@ public sealed class SnapshotStore
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     public int ReadRaw(SnapshotFile snapshot, long offsetBytes, Span<byte> target)
     {
-        int place = _sending.FindIndex(open => open.Snapshot.FileName == snapshot.FileName);
-        if (place < 0)
+        int position = _sending.FindIndex(open => open.Snapshot.FileName == snapshot.FileName);
+        if (position < 0)
         {
             if (_sending.Count == MaxSending)
             {
@@ -120,13 +120,13 @@ public sealed class SnapshotStore
             }
 
             _sending.Add((snapshot, _files.Open(PathOf(snapshot.FileName), FileOpenMode.Read)));
-            place = _sending.Count - 1;
+            position = _sending.Count - 1;
         }
 
-        int count = _sending[place].File.Read(offsetBytes, target);
+        int count = _sending[position].File.Read(offsetBytes, target);
         if (offsetBytes + count >= snapshot.Metadata.LengthBytes)
         {
-            CloseSending(place);
+            CloseSending(position);
         }
 
         return count;
@@ -163,7 +163,7 @@ public sealed class SnapshotStore
     /// received again.</exception>
     public SnapshotFileReader OpenReceived(SnapshotMetadata metadata)
     {
-        SnapshotReceiver receiver = HeldWhole(metadata);
+        SnapshotReceiver receiver = CompletedReceiver(metadata);
         string path = PathOf(SnapshotReceiver.Name);
         try
         {
@@ -188,11 +188,11 @@ public sealed class SnapshotStore
     /// <summary>Makes a received file durable under its final name, after the reader from <see cref="OpenReceived"/> has read it to the end and was
     /// closed.</summary>
     /// <param name="metadata">The expected snapshot.</param>
-    /// <param name="replaces">True if it replaces a snapshot of the same entry that is known to be wrong.</param>
+    /// <param name="replaces">True if it replaces a snapshot of the same entry that is known to be corrupt.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. The received file is dropped.</exception>
     public SnapshotFile CompleteReceived(SnapshotMetadata metadata, bool replaces = false)
     {
-        SnapshotReceiver receiver = HeldWhole(metadata);
+        SnapshotReceiver receiver = CompletedReceiver(metadata);
         Invariant.Check(receiver.IsVerified, $"snapshot {metadata.LastIncluded} was received but not verified");
         try
         {
@@ -232,11 +232,11 @@ public sealed class SnapshotStore
     /// <summary>Removes every snapshot that is older than <see cref="Latest"/>, except those being sent and those whose content is being read.</summary>
     public void DeleteOlder(params IReadOnlyList<SnapshotFile> sending)
     {
-        for (int place = _sending.Count - 1; place >= 0; place--)
+        for (int position = _sending.Count - 1; position >= 0; position--)
         {
-            if (!sending.Any(one => one.FileName == _sending[place].Snapshot.FileName))
+            if (!sending.Any(one => one.FileName == _sending[position].Snapshot.FileName))
             {
-                CloseSending(place);
+                CloseSending(position);
             }
         }
 
@@ -267,9 +267,9 @@ public sealed class SnapshotStore
             }
 
             _snapshots.Remove(same);
-            if (_sending.FindIndex(open => open.Snapshot.FileName == name) is >= 0 and int place)
+            if (_sending.FindIndex(open => open.Snapshot.FileName == name) is >= 0 and int position)
             {
-                CloseSending(place);
+                CloseSending(position);
             }
         }
 
@@ -306,14 +306,14 @@ public sealed class SnapshotStore
         if (SnapshotFormat.NameOf(reader.Metadata.LastIncluded) != name)
         {
             throw new DataDirectoryException(path, 24,
-                $"the file is the snapshot of entry {reader.Metadata.LastIncluded}, but its name says otherwise: somebody renamed it. Give it its "
-                + $"old name back");
+                $"the file is the snapshot of entry {reader.Metadata.LastIncluded}, but its name says otherwise: it was renamed. Restore its "
+                + $"old name");
         }
 
         return new SnapshotFile(reader.Metadata, name);
     }
 
-    private SnapshotReceiver HeldWhole(SnapshotMetadata metadata)
+    private SnapshotReceiver CompletedReceiver(SnapshotMetadata metadata)
     {
         Invariant.Check(
             _receiver is not null && _receiver.IsFor(metadata) && _receiver.HeldBytes == metadata.LengthBytes,
@@ -322,9 +322,9 @@ public sealed class SnapshotStore
         return _receiver!;
     }
 
-    private void CloseSending(int place)
+    private void CloseSending(int position)
     {
-        _sending[place].File.Dispose();
-        _sending.RemoveAt(place);
+        _sending[position].File.Dispose();
+        _sending.RemoveAt(position);
     }
 }

@@ -5,12 +5,12 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>What a node computed when it applied its log. A replay must compute the same. The default value says nothing.</summary>
+/// <summary>The state hash that a node computed at an entry. A replay of the log must compute the same. The default value means no checkpoint.</summary>
 /// <param name="Entry">A committed entry, the last one of its batch.</param>
 /// <param name="StateHash">The state hash after that entry.</param>
 public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
 
-/// <summary>Holds the newest <see cref="Checkpoint"/>. It is not synced: a power cut leaves an older one, which is still true.</summary>
+/// <summary>Holds the newest <see cref="Checkpoint"/>. It is not synced: a power failure leaves an older one, which is still true.</summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -49,14 +49,14 @@ public sealed class CheckpointFile : IDisposable
         catch (DataDirectoryException damage)
         {
             throw new DataDirectoryException(
-                damage.Path, damage.OffsetBytes, damage.Finding, "This file holds no data. Delete it to go on without checking the replay of the log");
+                damage.Path, damage.OffsetBytes, damage.Finding, "This file holds no data. Delete it to start without checking the replay of the log");
         }
 
         EntryId entry = new(BinaryPrimitives.ReadInt64LittleEndian(payload), BinaryPrimitives.ReadInt64LittleEndian(payload[8..]));
         return new Checkpoint(entry, BinaryPrimitives.ReadUInt128LittleEndian(payload[16..]));
     }
 
-    /// <summary>Opens the file for writing, and repairs a rotten slot. A missing file is created.</summary>
+    /// <summary>Opens the file for writing, and repairs a corrupt slot. A missing file is created.</summary>
     internal static CheckpointFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
         if (!files.FileExists(PathIn(directory)))

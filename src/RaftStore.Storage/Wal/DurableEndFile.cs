@@ -11,8 +11,8 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
 
-/// <summary>Records how far the log is durable. It is written after every sync of the log and before the sync is reported, but not synced itself. After
-/// a killed process it is exact; after a power cut it is exact or older. A bad record before this point is rot, never a torn write.</summary>
+/// <summary>Records how far the log is durable. It is written after every sync of the log and before the sync is reported, but not synced itself. After a
+/// killed process it is exact; after a power failure it is exact or older. A bad record before this point is bit rot, never a torn write.</summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -68,9 +68,9 @@ internal sealed class DurableEndFile : IDisposable
             BinaryPrimitives.ReadUInt32LittleEndian(payload[24..]),
             BinaryPrimitives.ReadInt64LittleEndian(payload[16..]),
             BinaryPrimitives.ReadUInt32LittleEndian(payload[28..]));
-        bool isSane = end.Position is { Segment: > 0 and <= SlotFile.MaxCount, OffsetBytes: >= 0 and <= SlotFile.MaxCount }
+        bool isValid = end.Position is { Segment: > 0 and <= SlotFile.MaxCount, OffsetBytes: >= 0 and <= SlotFile.MaxCount }
             && end is { LastIndex: >= 0 and <= SlotFile.MaxCount, Epoch: <= MaxEpoch };
-        if (!isSane)
+        if (!isValid)
         {
             slots.Dispose();
             throw new DataDirectoryException(path, 0, $"its checksum is correct, but it claims {end}: another program wrote it");
@@ -91,7 +91,7 @@ internal sealed class DurableEndFile : IDisposable
     /// <summary>Makes the last written end durable.</summary>
     internal void DataSync() => _slots.DataSync();
 
-    /// <summary>Writes the end durably to both slots. Every start does this, so that a rotten slot is repaired.</summary>
+    /// <summary>Writes the end durably to both slots. Every start does this, so that a corrupt slot is repaired.</summary>
     internal void WriteBothDurably(DurableEnd end)
     {
         Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];

@@ -4,8 +4,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Term and vote on disk. The file never grows, so a vote can be written even on a full disk. The two copies are written one after the other,
-/// so a torn write leaves the last acknowledged value in the other copy, and a rotten copy is repaired from the good one (<c>FORMAT.md</c> argues every
+/// <summary>Term and vote on disk. The file never grows, so a vote can be written even on a full disk. The two copies are written one after the other, so a
+/// torn write leaves the last acknowledged value in the other copy, and a corrupt copy is repaired from the good one (<c>FORMAT.md</c> argues every
 /// step).</summary>
 /// <remarks>
 /// The payload of a slot:

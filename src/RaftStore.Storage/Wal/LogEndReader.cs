@@ -3,19 +3,19 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Repeatedly reads a log that another process writes. It changes nothing on the disk, so nobody may act on the result as a member. Each read
-/// checks everything that <see cref="WriteAheadLog.Read"/> does but keeps no batch, and skips the parts that an earlier read has checked and that have
-/// not changed. Not thread-safe.</summary>
+/// <summary>Repeatedly reads a log that another process writes. It changes nothing on the disk, so the result may not be durable, and a node must not vote or
+/// acknowledge based on it. Each read checks everything that <see cref="WriteAheadLog.Read"/> does but keeps no batch, and skips the parts that an earlier read
+/// has checked and that have not changed. Not thread-safe.</summary>
 /// <param name="directory">The directory of the log.</param>
 /// <param name="cluster">The cluster that it must belong to.</param>
 public sealed class LogEndReader(string directory, ClusterId cluster)
 {
     private ScannedLog? _scanned;
     private EntryId _snapshot;
-    private bool _goesOn;
+    private bool _continuesFromSnapshot;
 
     /// <summary>The last entry that startup would have recovered at the last read; the snapshot's last entry if none follows it.</summary>
-    public EntryId Last => _goesOn && _scanned!.Replay.Extent.Last is var last && last.Index > _snapshot.Index ? last : _snapshot;
+    public EntryId Last => _continuesFromSnapshot && _scanned!.Replay.Extent.Last is var last && last.Index > _snapshot.Index ? last : _snapshot;
 
     /// <summary>Term and vote at the last read.</summary>
     public HardState HardState { get; private set; }
@@ -36,12 +36,12 @@ public sealed class LogEndReader(string directory, ClusterId cluster)
         // A scan adds to the result of the previous one, so after a failed scan that result is useless.
         EarlierScan? earlier = _scanned is null ? null : new EarlierScan(_scanned, isUnchanged);
         _scanned = null;
-        _goesOn = false;
+        _continuesFromSnapshot = false;
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
         using DurableEndFile durable = DurableEndFile.Open(files, directory, cluster);
         ScannedLog scanned = LogScanner.Scan(files, directory, cluster, durable.Value, wantedAfter: long.MaxValue, hardState.Value.Term,
             markStepBytes: long.MaxValue, earlier);
-        _goesOn = WriteAheadLog.GoesOnFrom(snapshot, scanned, directory);
+        _continuesFromSnapshot = WriteAheadLog.ContinuesFrom(snapshot, scanned, directory);
         _snapshot = snapshot;
         HardState = hardState.Value;
         _scanned = scanned;

@@ -63,7 +63,7 @@ internal sealed class LogExtent
         }
     }
 
-    /// <summary>Records that the log was cut, by a record of that length, and now ends in <paramref name="last"/>.</summary>
+    /// <summary>Records that the log was truncated, by a record of that length, and now ends in <paramref name="last"/>.</summary>
     internal void TruncateTo(EntryId last, long recordBytes)
     {
         Changes++;
@@ -80,7 +80,7 @@ internal sealed class LogExtent
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the cut entries are still on disk. They go when the last surviving entry before them is purged.
+        // The bytes of the truncated entries are still on disk. They go when the last surviving entry before them is purged.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);

@@ -5,7 +5,8 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>What another thread needs to know to read the log. Immutable: the log's own thread replaces it by a newer one.</summary>
 /// <param name="Base">The entry before the first one kept.</param>
-/// <param name="Terms">Runs of terms. They show which entries in the segments still count: entries that were cut off are there too, with a lower term.</param>
+/// <param name="Terms">Runs of terms. They show which entries in the segments still count: entries that were truncated are there too, with a lower
+/// term.</param>
 /// <param name="Segments">Every segment in use, oldest first, with the log's last entry when it was started.</param>
 /// <param name="Epoch">The epoch of the newest records.</param>
 internal sealed record LogMap(EntryId Base, ImmutableArray<(long FirstIndex, long Term)> Terms, ImmutableArray<(long Sequence, long BeforeIndex)> Segments,
@@ -56,7 +57,7 @@ internal sealed record LogMap(EntryId Base, ImmutableArray<(long FirstIndex, lon
     }
 
     /// <summary>The position of a segment in <see cref="Segments"/>; -1 if it is no longer in use.</summary>
-    internal int PlaceOf(long sequence)
+    internal int IndexOf(long sequence)
     {
         for (int i = 0; i < Segments.Length; i++)
         {

@@ -10,18 +10,18 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Batches">At least one.</param>
 public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches);
 
-/// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. One thread at a time.</summary>
+/// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. Not thread-safe.</summary>
 /// <remarks>It takes no lock. A segment that is purged during a read is reused at once, so the bytes read there do not continue the log. The
 /// <see cref="LogMap"/>, which is replaced before a segment is touched, tells a purge from damage.</remarks>
 public sealed class LogReader
 {
     /// <summary>How many positions are remembered to continue from, one per follower being read for. Any further ones would be for followers that no longer
     /// exist.</summary>
-    private const int MaxPlaces = 16;
+    private const int MaxCursors = 16;
 
     private readonly IFileSystem _files;
     private readonly string _directory;
-    private readonly Dictionary<EntryId, Place> _places = [];
+    private readonly Dictionary<EntryId, Cursor> _cursors = [];
     private volatile LogMap _map;
     private long _followedChanges = -1;
 
@@ -78,7 +78,7 @@ public sealed class LogReader
     }
 
     /// <summary>The position of the record after some entry, and the checksum it must be chained to.</summary>
-    private readonly record struct Place(LogPosition Position, uint Chain, uint Epoch);
+    private readonly record struct Cursor(LogPosition Position, uint Chain, uint Epoch);
 
     private sealed class Search(LogReader log, LogMap map, EntryId last, long upTo, int maxBytes)
     {
@@ -86,19 +86,19 @@ public sealed class LogReader
         private EntryId _before = last;
         private EntryId _last = last;
         private long _bytes;
-        private Place _place;
+        private Cursor _cursor;
 
         public LogSlice? Run()
         {
             int segment;
-            if (log._places.Remove(_last, out _place) && map.PlaceOf(_place.Position.Segment) is >= 0 and int known)
+            if (log._cursors.Remove(_last, out _cursor) && map.IndexOf(_cursor.Position.Segment) is >= 0 and int known)
             {
                 segment = known;
             }
             else
             {
                 segment = map.SegmentAfter(_last.Index);
-                _place = default;
+                _cursor = default;
             }
 
             while (!ReadSegment(map.Segments[segment].Sequence, isLast: segment == map.Segments.Length - 1))
@@ -112,12 +112,12 @@ public sealed class LogReader
                 return null;
             }
 
-            if (log._places.Count == MaxPlaces)
+            if (log._cursors.Count == MaxCursors)
             {
-                log._places.Clear();
+                log._cursors.Clear();
             }
 
-            log._places[_last] = _place;
+            log._cursors[_last] = _cursor;
             return new LogSlice(_before, _batches);
         }
 
@@ -125,28 +125,29 @@ public sealed class LogReader
         private bool ReadSegment(long sequence, bool isLast)
         {
             using SegmentReader reader = new(log._files, log._directory, sequence);
-            if (_place.Position.Segment != sequence)
+            if (_cursor.Position.Segment != sequence)
             {
                 Begin(reader);
             }
 
-            FoundAtPlace found;
-            while ((found = RecordReader.Read(reader, _place.Position, _place.Chain, _place.Epoch, map.Epoch, _last.Index,
-                out ScannedRecord record)) == FoundAtPlace.Record)
+            RecordFinding found;
+            while ((found = RecordReader.Read(reader, _cursor.Position, _cursor.Chain, _cursor.Epoch, map.Epoch, _last.Index,
+                out ScannedRecord record)) == RecordFinding.Record)
             {
                 if (record.Batch is EntryBatch batch && map.TermAt(batch.LastIndex) == batch.Term && !TryTake(batch))
                 {
                     return true;
                 }
 
-                _place = new Place(_place.Position with { OffsetBytes = _place.Position.OffsetBytes + record.LengthBytes }, record.Crc, record.Header.Epoch);
+                _cursor = new Cursor(_cursor.Position with { OffsetBytes = _cursor.Position.OffsetBytes + record.LengthBytes }, record.Crc,
+                    record.Header.Epoch);
                 if (_last.Index >= upTo)
                 {
                     return true;
                 }
             }
 
-            return isLast ? throw Damaged(_place.Position, $"{RecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow") : false;
+            return isLast ? throw Damaged(_cursor.Position, $"{RecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow") : false;
         }
 
         /// <returns>False if the batch belongs to the next piece.</returns>
@@ -183,15 +184,15 @@ public sealed class LogReader
                 throw Damaged(new LogPosition(reader.Sequence, 0), "the header of a segment in use is damaged");
             }
 
-            if (_place != default && (header.Chain != _place.Chain || header.PreviousEndBytes != _place.Position.OffsetBytes))
+            if (_cursor != default && (header.Chain != _cursor.Chain || header.PreviousEndBytes != _cursor.Position.OffsetBytes))
             {
-                throw Damaged(_place.Position, $"a durable record is damaged, where entry {_last.Index + 1} should follow");
+                throw Damaged(_cursor.Position, $"a durable record is damaged, where entry {_last.Index + 1} should follow");
             }
 
-            _place = new Place(new LogPosition(reader.Sequence, SegmentHeader.Bytes), crc, header.Epoch);
+            _cursor = new Cursor(new LogPosition(reader.Sequence, SegmentHeader.Bytes), crc, header.Epoch);
         }
 
-        private DataDirectoryException Damaged(LogPosition place, string finding)
-            => new(WalDirectory.SegmentPath(log._directory, place.Segment), place.OffsetBytes, finding, WalDirectory.Advice);
+        private DataDirectoryException Damaged(LogPosition position, string finding)
+            => new(WalDirectory.SegmentPath(log._directory, position.Segment), position.OffsetBytes, finding, WalDirectory.Advice);
     }
 }

@@ -8,7 +8,7 @@ internal sealed class LogReplay
 {
     private readonly long _maxTerm;
 
-    // Batches that may still be cut, or were not handed out.
+    // Batches that may still be truncated, or were not delivered.
     private readonly List<(EntryId Last, EntryBatch? Batch)> _entries = [];
     private bool _hasPassedSnapshot;
 
@@ -22,16 +22,15 @@ internal sealed class LogReplay
         Extent = new LogExtent(before, markStepBytes);
     }
 
-    /// <summary>What the log holds.</summary>
     internal LogExtent Extent { get; }
 
-    /// <summary>The last entry handed out; (0, 0) before the first one and after the log was emptied.</summary>
-    internal EntryId HandedOut { get; private set; }
+    /// <summary>The last entry delivered to the sink; (0, 0) before the first one and after a reset.</summary>
+    internal EntryId Delivered { get; private set; }
 
     /// <summary>Appends a batch.</summary>
     /// <param name="entries">The range of its entries.</param>
     /// <param name="batch">The batch itself; null if it is not wanted.</param>
-    /// <returns>Why it cannot be here, or null.</returns>
+    /// <returns>The error, or null.</returns>
     internal string? Append(EntryRange entries, EntryBatch? batch, long recordBytes)
     {
         EntryId last = Extent.Last;
@@ -50,26 +49,26 @@ internal sealed class LogReplay
         return null;
     }
 
-    /// <summary>Cuts the log so that it ends in <paramref name="last"/>.</summary>
-    /// <returns>Why that is impossible, or null.</returns>
+    /// <summary>Truncates the log so that it ends in <paramref name="last"/>.</summary>
+    /// <returns>The error, or null.</returns>
     internal string? TruncateTo(EntryId last, long recordBytes)
     {
         if (last.Index < 0 || last.Index > Extent.Last.Index)
         {
-            return $"a record cuts the log after entry {last}, but the log ends in {Extent.Last}";
+            return $"a record truncates the log after entry {last}, but the log ends in {Extent.Last}";
         }
 
-        if (last.Index < HandedOut.Index)
+        if (last.Index < Delivered.Index)
         {
-            return $"a record cuts the log after entry {last}, although entry {HandedOut} was committed";
+            return $"a record truncates the log after entry {last}, although entry {Delivered} was committed";
         }
 
-        // If the entries up to the cut were purged, only this record still knows the term of the last one.
+        // If the entries up to the truncation were purged, only this record still knows the term of the last one.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
-        EntryId kept = keep > 0 ? _entries[keep - 1].Last : HandedOut.Index > Extent.Base.Index ? HandedOut : Extent.Base;
+        EntryId kept = keep > 0 ? _entries[keep - 1].Last : Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
         if (last.Index >= Extent.Base.Index && kept != last)
         {
-            return $"a record cuts the log after entry {last}, inside a batch (the one before ends in {kept})";
+            return $"a record truncates the log after entry {last}, inside a batch (the one before ends in {kept})";
         }
 
         _entries.RemoveRange(keep, _entries.Count - keep);
@@ -78,7 +77,7 @@ internal sealed class LogReplay
     }
 
     /// <summary>Empties the log, which continues after <paramref name="last"/>.</summary>
-    /// <returns>Why that is impossible, or null.</returns>
+    /// <returns>The error, or null.</returns>
     internal string? Reset(EntryId last)
     {
         if (last.Index < 0 || last.Term < 0)
@@ -86,23 +85,23 @@ internal sealed class LogReplay
             return $"a record empties the log up to entry {last}, which is impossible";
         }
 
-        if (last.Index < HandedOut.Index)
+        if (last.Index < Delivered.Index)
         {
-            return $"a record empties the log up to entry {last}, although entry {HandedOut} was committed";
+            return $"a record empties the log up to entry {last}, although entry {Delivered} was committed";
         }
 
         _entries.Clear();
         _hasPassedSnapshot = false;
-        HandedOut = EntryId.Zero;
+        Delivered = EntryId.Zero;
         Extent.Reset(last);
         return null;
     }
 
-    /// <summary>Hands out the batches up to an index, in order, and releases them.</summary>
-    /// <param name="commitIndex">Entries up to this index can no longer be cut.</param>
+    /// <summary>Delivers the batches up to an index, in order, and releases them.</summary>
+    /// <param name="commitIndex">Entries up to this index can no longer be truncated.</param>
     /// <param name="snapshot">Batches that the snapshot covers are only released. Later ones wait until the log is known to continue from it.</param>
     /// <param name="take">Receives a batch.</param>
-    internal void HandOut(long commitIndex, EntryId snapshot, Action<EntryBatch> take)
+    internal void Deliver(long commitIndex, EntryId snapshot, Action<EntryBatch> take)
     {
         int count = 0;
         for (; count < _entries.Count && _entries[count].Last.Index <= commitIndex; count++)
@@ -119,7 +118,7 @@ internal sealed class LogReplay
                 take(batch);
             }
 
-            HandedOut = last;
+            Delivered = last;
         }
 
         _entries.RemoveRange(0, count);
@@ -128,7 +127,7 @@ internal sealed class LogReplay
     /// <summary>Checks whether the log continues from the snapshot. If it does not hold the snapshot's last entry, it is discarded. The process must
     /// have died between the snapshot's rename and the record that empties the log.</summary>
     /// <param name="error">Why they do not fit together, or null.</param>
-    internal bool GoesOnFrom(EntryId snapshot, out string? error)
+    internal bool ContinuesFrom(EntryId snapshot, out string? error)
     {
         error = null;
         if (Extent.Base.Index > snapshot.Index)
@@ -146,6 +145,6 @@ internal sealed class LogReplay
         return holdsSnapshot;
     }
 
-    /// <summary>The wanted batches after that index that were not handed out.</summary>
+    /// <summary>The wanted batches after that index that were not delivered.</summary>
     internal List<EntryBatch> After(long index) => [.. _entries.Where(entry => entry.Last.Index > index).Select(entry => entry.Batch!)];
 }

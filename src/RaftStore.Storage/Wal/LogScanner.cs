@@ -15,7 +15,6 @@ internal sealed class ScannedLog
     /// <summary>Files before the first segment: left over from a purge that a crash interrupted.</summary>
     internal List<long> Leftovers { get; } = [];
 
-    /// <summary>The log itself.</summary>
     internal required LogReplay Replay { get; init; }
 
     /// <summary>The segment to inspect if entries are missing before the log: the one before the oldest in use, if it exists and only its header is
@@ -69,66 +68,66 @@ internal sealed class LogScanner
     private readonly ClusterId _cluster;
     private readonly DurableEnd _durable;
     private readonly long _wantedAfter;
-    private readonly ReplayBuffer? _handOut;
+    private readonly ReplayBuffer? _replayBuffer;
     private readonly List<long> _sequences;
     private bool _passedDurableEnd;
 
-    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, ReplayBuffer? handOut)
+    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, ReplayBuffer? replayBuffer)
     {
         _files = files;
         _directory = directory;
         _cluster = cluster;
         _durable = durable;
         _wantedAfter = wantedAfter;
-        _handOut = handOut;
+        _replayBuffer = replayBuffer;
         _sequences = WalDirectory.ListSegments(files, directory);
         _passedDurableEnd = durable.Position.OffsetBytes == 0;
     }
 
-    /// <summary>Reads everything.</summary>
+    /// <summary>Reads all segments.</summary>
     /// <param name="wantedAfter">Batches after this index are kept; earlier ones are only checked.</param>
     /// <param name="maxTerm">The node's term.</param>
     /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
-    /// <param name="handOut">Hands out committed entries while reading; null to keep every wanted batch.</param>
+    /// <param name="replayBuffer">Delivers committed entries while reading; null to keep every wanted batch.</param>
     /// <exception cref="DataDirectoryException">Something durable is damaged or missing.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
-        EarlierScan? earlier = null, ReplayBuffer? handOut = null)
+        EarlierScan? earlier = null, ReplayBuffer? replayBuffer = null)
     {
-        LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, handOut);
-        List<(long Sequence, SegmentHeader Header, uint Crc)> begun = scanner.FindSegmentsInUse();
+        LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer);
+        List<(long Sequence, SegmentHeader Header, uint Crc)> started = scanner.FindSegmentsInUse();
         ScannedLog log;
         int scanned = 0;
-        earlier = earlier is { } known && scanner.CanGoOn(known, begun, maxTerm) ? known : null;
+        earlier = earlier is { } known && scanner.CanResume(known, started, maxTerm) ? known : null;
         if (earlier is { } same)
         {
             log = same.Log;
             scanned = log.Segments.Count;
-            SegmentHeader? next = scanned < begun.Count ? begun[scanned].Header : null;
-            scanner.GoOn(log, next);
+            SegmentHeader? next = scanned < started.Count ? started[scanned].Header : null;
+            scanner.Resume(log, next);
         }
         else
         {
             log = new ScannedLog
             {
-                Replay = new LogReplay(begun.Count > 0 ? begun[0].Header.Before : EntryId.Zero, maxTerm, markStepBytes),
+                Replay = new LogReplay(started.Count > 0 ? started[0].Header.Before : EntryId.Zero, maxTerm, markStepBytes),
                 End = DurableEndFile.Beginning.Position,
                 ReadBy = (durable, maxTerm),
             };
         }
 
-        for (int i = scanned; i < begun.Count; i++)
+        for (int i = scanned; i < started.Count; i++)
         {
-            SegmentHeader? next = i + 1 < begun.Count ? begun[i + 1].Header : null;
-            handOut?.BeginSegment(i + 1, begun.Count);
-            scanner.ScanSegment(log, begun[i].Header, begun[i].Crc, next);
+            SegmentHeader? next = i + 1 < started.Count ? started[i + 1].Header : null;
+            replayBuffer?.BeginSegment(i + 1, started.Count);
+            scanner.ScanSegment(log, started[i].Header, started[i].Crc, next);
         }
 
-        handOut?.Push(log);
+        replayBuffer?.Push(log);
         scanner.CheckDurableEndReached(log);
-        long first = begun.Count > 0 ? begun[0].Sequence : 0;
-        long last = begun.Count > 0 ? begun[^1].Sequence : 0;
+        long first = started.Count > 0 ? started[0].Sequence : 0;
+        long last = started.Count > 0 ? started[^1].Sequence : 0;
         log.Leftovers.AddRange(scanner._sequences.Where(sequence => sequence < first));
         log.Spares.AddRange(scanner._sequences.Where(sequence => sequence > last));
         scanner.CheckSpares(log, earlier);
@@ -221,12 +220,12 @@ internal sealed class LogScanner
 
     /// <summary>Whether a full scan would first reach the same result as the earlier one. That is so if the same segments have the same contents, term
     /// and epoch are the same, and the durable end has not moved back.</summary>
-    private bool CanGoOn(EarlierScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> begun, long maxTerm)
+    private bool CanResume(EarlierScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
         (DurableEnd durable, long term) = earlier.Log.ReadBy;
         bool isBefore = durable.Epoch == _durable.Epoch && (durable == _durable || _durable.Position >= earlier.Log.End);
-        if (segments.Count == 0 || segments.Count > begun.Count || term != maxTerm || !isBefore)
+        if (segments.Count == 0 || segments.Count > started.Count || term != maxTerm || !isBefore)
         {
             return false;
         }
@@ -235,7 +234,7 @@ internal sealed class LogScanner
         {
             // A segment with a successor was read completely. In the last one, the bytes after the end are read again.
             long readBytes = i + 1 < segments.Count ? long.MaxValue : earlier.Log.End.OffsetBytes;
-            if (segments[i].Sequence != begun[i].Sequence || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes))
+            if (segments[i].Sequence != started[i].Sequence || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes))
             {
                 return false;
             }
@@ -245,7 +244,7 @@ internal sealed class LogScanner
     }
 
     /// <summary>Continues where an earlier scan ended.</summary>
-    private void GoOn(ScannedLog log, SegmentHeader? next)
+    private void Resume(ScannedLog log, SegmentHeader? next)
     {
         using SegmentReader reader = new(_files, _directory, log.End.Segment);
         log.Segments[^1].FileBytes = reader.LengthBytes;
@@ -262,9 +261,9 @@ internal sealed class LogScanner
 
     private void FollowChain(ScannedLog log, SegmentReader reader, SegmentHeader? next)
     {
-        FoundAtPlace found;
+        RecordFinding found;
         while ((found = RecordReader.Read(reader, log.End, log.Chain, log.Epoch, _durable.Epoch, _wantedAfter,
-            out ScannedRecord record)) == FoundAtPlace.Record)
+            out ScannedRecord record)) == RecordFinding.Record)
         {
             Take(log, log.Segments[^1], record);
             log.Epoch = record.Header.Epoch;
@@ -303,12 +302,12 @@ internal sealed class LogScanner
         log.CommitIndex = Math.Max(log.CommitIndex, record.Header.CommitIndex);
         log.Chain = record.Crc;
         log.End = new LogPosition(log.End.Segment, log.End.OffsetBytes + record.LengthBytes);
-        _handOut?.Add(log, record.LengthBytes);
+        _replayBuffer?.Add(log, record.LengthBytes);
         PassDurableEnd(log);
     }
 
     /// <summary>The chain stopped at <see cref="ScannedLog.End"/>: decides what that means.</summary>
-    private void EndSegment(ScannedLog log, SegmentReader reader, FoundAtPlace found, SegmentHeader? next)
+    private void EndSegment(ScannedLog log, SegmentReader reader, RecordFinding found, SegmentHeader? next)
     {
         // A segment with a successor was durable to its end, so any bytes after that are from the file's earlier use.
         TailEvidence evidence = next is null ? TailEvidence.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch) : default;
@@ -321,16 +320,16 @@ internal sealed class LogScanner
                 return;
             case RecoveryVerdict.Corrupt:
                 throw Corrupt(log.End.Segment, log.End.OffsetBytes, $"{RecoveryTable.RuleFor(found).What} (the log was durable up to {proven})");
-            case RecoveryVerdict.NotUnderstood:
+            case RecoveryVerdict.Unsupported:
                 throw Corrupt(log.End.Segment, log.End.OffsetBytes, RecoveryTable.RuleFor(found).What);
             default:
                 throw new InvalidOperationException($"{found} cannot be accepted where the chain ends");
         }
     }
 
-    private static long TornBytes(SegmentReader reader, long endBytes, FoundAtPlace found, TailEvidence evidence)
+    private static long TornBytes(SegmentReader reader, long endBytes, RecordFinding found, TailEvidence evidence)
     {
-        long least = found == FoundAtPlace.DamagedHeader ? Math.Min(RecordHeader.Bytes, reader.LengthBytes - endBytes) : 0;
+        long least = found == RecordFinding.DamagedHeader ? Math.Min(RecordHeader.Bytes, reader.LengthBytes - endBytes) : 0;
         return Math.Max(least, evidence.TornEndBytes - endBytes);
     }
 

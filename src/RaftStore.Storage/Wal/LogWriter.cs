@@ -5,10 +5,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The log writer's report to the pump.</summary>
+/// <summary>The log writer's report to the event loop.</summary>
 /// <param name="Token">The newest durable request; all earlier ones are durable too.</param>
 /// <param name="ReservedBytes">Bytes that can be written without asking the file system for more space.</param>
-/// <param name="IsPreallocating">True while a spare segment is being created: more space is coming, and nobody has to act.</param>
+/// <param name="IsPreallocating">True while a spare segment is being created: more space is coming.</param>
 /// <param name="LogBytes">Bytes of the log since the last purge.</param>
 /// <param name="SyncMicroseconds">How long the write and the sync took; 0 if nothing was written and only the space has changed.</param>
 public readonly record struct LogCompletion(PersistToken Token, long ReservedBytes, bool IsPreallocating, long LogBytes, long SyncMicroseconds);
@@ -21,8 +21,8 @@ public sealed class LogWriter
     /// beyond what it has acknowledged. This limit is far above both, so only a bug can reach it.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
-    /// <summary>How long to wait after a full disk before trying to create a spare segment again, in microseconds. Somebody has to free space first, and each
-    /// attempt fills the disk completely again.</summary>
+    /// <summary>How long to wait after a full disk before trying to create a spare segment again, in microseconds. An operator has to free space first, and
+    /// each attempt fills the disk completely again.</summary>
     private const long SpareRetryMicroseconds = 1_000_000;
 
     /// <summary>How much one sync covers. Thanks to this limit, a slow disk reports progress often enough that the node does not think it hangs.</summary>
@@ -43,10 +43,10 @@ public sealed class LogWriter
     private long _spareNotBefore = long.MinValue;
     private bool _wantsSpare;
     private bool _isDiskFull;
-    private bool _makesSpace;
-    private bool _yieldsSpace;
-    private bool _mustYield;
-    private long _keptFreeBytes;
+    private bool _isPreallocating;
+    private bool _releasesSpace;
+    private bool _mustRelease;
+    private long _minFreeBytes;
     private PersistToken _newestToken;
     private PersistToken _lastToken;
     private long _reservedBytes;
@@ -59,7 +59,7 @@ public sealed class LogWriter
         _microseconds = microseconds;
         _reservedBytes = log.ReservedBytes;
         _logBytes = log.LengthBytes;
-        _makesSpace = _wantsSpare = log.WantsSpare;
+        _isPreallocating = _wantsSpare = log.WantsSpare;
     }
 
     /// <summary>True if <see cref="RunOnce"/> would do more than write and sync: purge, or create a spare segment.</summary>
@@ -96,23 +96,23 @@ public sealed class LogWriter
     public long ReservedBytes => Volatile.Read(ref _reservedBytes);
 
     /// <summary><see cref="LogCompletion.IsPreallocating"/> of the last completion; before the first, the value when the log was opened.</summary>
-    public bool IsPreallocating => Volatile.Read(ref _makesSpace);
+    public bool IsPreallocating => Volatile.Read(ref _isPreallocating);
 
     /// <summary><see cref="LogCompletion.LogBytes"/> of the last completion; before the first, the value when the log was opened.</summary>
     public long LogBytes => Volatile.Read(ref _logBytes);
 
-    /// <summary>Free bytes on the log's disk. The system answers from memory.</summary>
+    /// <summary>Free bytes on the log's disk. The call does no disk I/O.</summary>
     public long FreeBytes => _log.FreeBytes;
 
-    /// <summary>While true, the log gives back the disk space that it can do without, because a snapshot needs it.</summary>
+    /// <summary>While true, the log releases all disk space that it can, because a snapshot needs it.</summary>
     public bool ReleasesSpace
     {
         set
         {
             lock (_gate)
             {
-                _mustYield |= value && !_yieldsSpace;
-                _yieldsSpace = value;
+                _mustRelease |= value && !_releasesSpace;
+                _releasesSpace = value;
             }
         }
     }
@@ -120,12 +120,12 @@ public sealed class LogWriter
     /// <summary>How much of the disk the log leaves free when it grows, because the next snapshot needs it.</summary>
     public long MinFreeBytes
     {
-        set => Volatile.Write(ref _keptFreeBytes, value);
+        set => Volatile.Write(ref _minFreeBytes, value);
     }
 
     private bool HasWorkLocked => _queue.Count > 0 || _checkpoint is not null || HasHousekeepingLocked;
 
-    private bool HasHousekeepingLocked => _purgeIndex > 0 || _mustYield
+    private bool HasHousekeepingLocked => _purgeIndex > 0 || _mustRelease
         || (_wantsSpare && _microseconds() >= _spareNotBefore);
 
     /// <summary>Queues a request and wakes the thread in <see cref="WaitForWork"/>.</summary>
@@ -204,7 +204,7 @@ public sealed class LogWriter
         _log.CheckUsable();
         long purgeIndex;
         long neededAfter;
-        bool mustYield;
+        bool mustRelease;
         Checkpoint? checkpoint = null;
         lock (_gate)
         {
@@ -217,8 +217,8 @@ public sealed class LogWriter
             purgeIndex = _lastToken.Value >= _purgeAfter.Value ? _purgeIndex : 0;
             _purgeIndex = purgeIndex > 0 ? 0 : _purgeIndex;
             neededAfter = _neededAfter;
-            mustYield = _mustYield || (_yieldsSpace && purgeIndex > 0);
-            _mustYield = false;
+            mustRelease = _mustRelease || (_releasesSpace && purgeIndex > 0);
+            _mustRelease = false;
         }
 
         if (purgeIndex > 0)
@@ -226,7 +226,7 @@ public sealed class LogWriter
             _log.Purge(purgeIndex, neededAfter);
         }
 
-        if (mustYield)
+        if (mustRelease)
         {
             _log.ReleaseSpace();
         }
@@ -304,7 +304,7 @@ public sealed class LogWriter
             return;
         }
 
-        if (!_log.PrepareSpare(Volatile.Read(ref _keptFreeBytes)))
+        if (!_log.PrepareSpare(Volatile.Read(ref _minFreeBytes)))
         {
             // Entries kept for followers go first; the followers then get a snapshot.
             _log.ReleaseSpace();
@@ -328,14 +328,14 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // Even if one slice was written, there may be no room for the rest. The disk has room again only when a whole spare segment exists, created or left
-        // over from a purge.
+        // Even if one slice was written, there may be no space for the rest. The disk counts as having space only when a whole spare segment exists, created or
+        // left over from a purge.
         _isDiskFull &= wantsSpare;
-        bool makesSpace = wantsSpare && !_isDiskFull;
-        bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || makesSpace != _makesSpace;
+        bool isPreallocating = wantsSpare && !_isDiskFull;
+        bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;
         Volatile.Write(ref _reservedBytes, reservedBytes);
         Volatile.Write(ref _logBytes, logBytes);
-        Volatile.Write(ref _makesSpace, makesSpace);
+        Volatile.Write(ref _isPreallocating, isPreallocating);
         lock (_gate)
         {
             _wantsSpare = wantsSpare;

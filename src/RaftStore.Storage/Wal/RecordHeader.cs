@@ -31,14 +31,14 @@ internal enum RecordKind : byte
 /// 28  u32  epoch: how often the log had been opened
 /// 32  u32  length of the body in bytes, without padding
 /// 36  u32  checksum of the body: a batch's own, as its first four bytes have it; otherwise CRC-32C
-/// 40  i64  commit index known when its request was made: no later record cuts an entry up to there
+/// 40  i64  commit index known when its request was made: no later record truncates an entry up to there
 /// 48  u64  segment …
 /// 56  u64  … and offset up to which the log was durable when it was written: a proof
 /// </code>
 /// An entry id as a body: <c>i64 index | i64 term</c>.
 /// </remarks>
 internal readonly record struct RecordHeader(
-    uint Chain, LogPosition Place, RecordKind Kind, uint Epoch, uint BodyBytes, uint BodyCrc, long CommitIndex, LogPosition ProvenDurable)
+    uint Chain, LogPosition Position, RecordKind Kind, uint Epoch, uint BodyBytes, uint BodyCrc, long CommitIndex, LogPosition ProvenDurable)
 {
     /// <summary>The group that the log belongs to.</summary>
     internal GroupId Group { get; private init; }
@@ -56,8 +56,8 @@ internal readonly record struct RecordHeader(
     {
         target[..Bytes].Clear();
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], Chain);
-        BinaryPrimitives.WriteInt64LittleEndian(target[8..], Place.Segment);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], Place.OffsetBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(target[8..], Position.Segment);
+        BinaryPrimitives.WriteInt64LittleEndian(target[16..], Position.OffsetBytes);
         target[24] = (byte)Kind;
         BinaryPrimitives.WriteUInt32LittleEndian(target[28..], Epoch);
         BinaryPrimitives.WriteUInt32LittleEndian(target[32..], BodyBytes);
@@ -71,8 +71,9 @@ internal readonly record struct RecordHeader(
     }
 
     /// <summary>True if the bytes claim to be a record at this position, intact or not.</summary>
-    internal static bool ClaimsPlace(ReadOnlySpan<byte> source, LogPosition place)
-        => BinaryPrimitives.ReadInt64LittleEndian(source[8..]) == place.Segment && BinaryPrimitives.ReadInt64LittleEndian(source[16..]) == place.OffsetBytes;
+    internal static bool ClaimsPosition(ReadOnlySpan<byte> source, LogPosition position)
+        => BinaryPrimitives.ReadInt64LittleEndian(source[8..]) == position.Segment
+            && BinaryPrimitives.ReadInt64LittleEndian(source[16..]) == position.OffsetBytes;
 
     /// <summary>The epoch that the bytes claim, intact or not.</summary>
     internal static uint ClaimedEpoch(ReadOnlySpan<byte> source) => BinaryPrimitives.ReadUInt32LittleEndian(source[28..]);

@@ -21,77 +21,77 @@ internal static class RecordReader
 {
     /// <summary>Reads the record at a position.</summary>
     /// <param name="reader">The segment.</param>
-    /// <param name="place">The position that the chain of records has reached.</param>
+    /// <param name="position">The position that the chain of records has reached.</param>
     /// <param name="chain">The checksum that the record must be chained to.</param>
     /// <param name="minEpoch">The epoch of the previous record.</param>
     /// <param name="maxEpoch">The epoch of the last process that wrote to the log.</param>
     /// <param name="wantedAfter">Batches that end at or before this index are checked like all others, but not kept.</param>
     /// <param name="record">Set only if an intact record was found.</param>
-    internal static FoundAtPlace Read(SegmentReader reader, LogPosition place, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
+    internal static RecordFinding Read(SegmentReader reader, LogPosition position, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
         out ScannedRecord record)
     {
         record = default;
-        ReadOnlySpan<byte> source = reader.Peek(place.OffsetBytes, RecordHeader.Bytes);
+        ReadOnlySpan<byte> source = reader.Peek(position.OffsetBytes, RecordHeader.Bytes);
         if (source.Length < RecordHeader.Bytes || source.IndexOfAnyExcept((byte)0) < 0)
         {
-            return FoundAtPlace.Nothing;
+            return RecordFinding.Nothing;
         }
 
         if (!RecordHeader.TryDecode(source, out RecordHeader header, out uint crc))
         {
-            bool isLastProcess = RecordHeader.ClaimsPlace(source, place) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
-            return isLastProcess ? FoundAtPlace.DamagedHeader : FoundAtPlace.Stale;
+            bool isLastProcess = RecordHeader.ClaimsPosition(source, position) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
+            return isLastProcess ? RecordFinding.DamagedHeader : RecordFinding.Stale;
         }
 
-        if (header.Place != place || header.Chain != chain || header.Epoch < minEpoch)
+        if (header.Position != position || header.Chain != chain || header.Epoch < minEpoch)
         {
-            return FoundAtPlace.Stale;
+            return RecordFinding.Stale;
         }
 
-        bool isSane = header.Group == GroupId.First && header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= place
+        bool isValid = header.Group == GroupId.First && header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= position
             && header.Kind switch
             {
                 RecordKind.Batch => header.BodyBytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes,
                 RecordKind.Truncate or RecordKind.Reset => header.BodyBytes == RecordHeader.EntryIdBytes,
                 _ => false,
             };
-        if (!isSane)
+        if (!isValid)
         {
-            return FoundAtPlace.Unknown;
+            return RecordFinding.Unknown;
         }
 
         // Only now is the length known to be small enough to allocate.
         return header.Kind == RecordKind.Batch ? ReadBatch(reader, header, crc, wantedAfter, out record) : ReadEntryId(reader, header, crc, out record);
     }
 
-    private static FoundAtPlace ReadBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)
+    private static RecordFinding ReadBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.PeekAll(header.Place.OffsetBytes + RecordHeader.Bytes, (int)header.BodyBytes);
+        ReadOnlySpan<byte> body = reader.PeekAll(header.Position.OffsetBytes + RecordHeader.Bytes, (int)header.BodyBytes);
         if (body.Length < header.BodyBytes || BinaryPrimitives.ReadUInt32LittleEndian(body) != header.BodyCrc)
         {
-            return FoundAtPlace.DamagedBody;
+            return RecordFinding.DamagedBody;
         }
 
         if (!EntryBatch.TryCopy(body, wantedAfter, out EntryRange entries, out EntryBatch? batch))
         {
-            return Crc32C.Compute(body[sizeof(uint)..]) == header.BodyCrc ? FoundAtPlace.Unknown : FoundAtPlace.DamagedBody;
+            return Crc32C.Compute(body[sizeof(uint)..]) == header.BodyCrc ? RecordFinding.Unknown : RecordFinding.DamagedBody;
         }
 
         record = new ScannedRecord(header, crc, entries, batch, default);
-        return FoundAtPlace.Record;
+        return RecordFinding.Record;
     }
 
-    private static FoundAtPlace ReadEntryId(SegmentReader reader, RecordHeader header, uint crc, out ScannedRecord record)
+    private static RecordFinding ReadEntryId(SegmentReader reader, RecordHeader header, uint crc, out ScannedRecord record)
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.Peek(header.Place.OffsetBytes + RecordHeader.Bytes, RecordHeader.EntryIdBytes);
+        ReadOnlySpan<byte> body = reader.Peek(header.Position.OffsetBytes + RecordHeader.Bytes, RecordHeader.EntryIdBytes);
         if (body.Length < RecordHeader.EntryIdBytes || Crc32C.Compute(body) != header.BodyCrc)
         {
-            return FoundAtPlace.DamagedBody;
+            return RecordFinding.DamagedBody;
         }
 
         record = new ScannedRecord(header, crc, default, null, RecordHeader.DecodeEntryId(body));
-        return FoundAtPlace.Record;
+        return RecordFinding.Record;
     }
 }

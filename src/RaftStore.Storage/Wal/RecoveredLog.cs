@@ -3,7 +3,7 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>What startup recovered from the log.</summary>
+/// <summary>The result of recovering the log at startup.</summary>
 /// <param name="HardState">Term and vote.</param>
 /// <param name="Base">The entry before <paramref name="Batches"/>: the last one given to a <see cref="ReplaySink"/>, that of the snapshot, or (0, 0).</param>
 /// <param name="Batches">Every durable batch after <paramref name="Base"/>, contiguous.</param>
@@ -11,10 +11,10 @@ namespace RaftStore.Storage.Wal;
 /// <param name="TornBytes">Bytes of a record that a crash cut short. They were dropped, and had never been acknowledged.</param>
 public sealed record RecoveredLog(HardState HardState, EntryId Base, IReadOnlyList<EntryBatch> Batches, long CommitIndex, long TornBytes)
 {
-    /// <summary>Builds the result, with the batches after the snapshot that were not handed out.</summary>
+    /// <summary>Builds the result, with the batches after the snapshot that were not delivered.</summary>
     internal static RecoveredLog Of(ScannedLog scanned, HardState hardState, EntryId snapshot, List<EntryBatch> batches)
     {
-        EntryId before = scanned.Replay.HandedOut is var handedOut && handedOut.Index > snapshot.Index ? handedOut : snapshot;
+        EntryId before = scanned.Replay.Delivered is var delivered && delivered.Index > snapshot.Index ? delivered : snapshot;
         long lastIndex = batches.Count > 0 ? batches[^1].LastIndex : before.Index;
         return new RecoveredLog(hardState, before, batches, Math.Clamp(scanned.CommitIndex, before.Index, lastIndex), scanned.TornBytes);
     }

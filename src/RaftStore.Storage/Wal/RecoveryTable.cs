@@ -1,7 +1,7 @@
 namespace RaftStore.Storage.Wal;
 
 /// <summary>What startup finds where the next record should be.</summary>
-internal enum FoundAtPlace
+internal enum RecordFinding
 {
     /// <summary>An intact record for this position, chained to the previous one.</summary>
     Record,
@@ -22,7 +22,7 @@ internal enum FoundAtPlace
     Unknown,
 }
 
-/// <summary>What startup does about it.</summary>
+/// <summary>What startup does about a finding.</summary>
 internal enum RecoveryVerdict
 {
     /// <summary>Accept the record and continue after it.</summary>
@@ -38,7 +38,7 @@ internal enum RecoveryVerdict
     Corrupt,
 
     /// <summary>A newer version wrote it: refuse to start.</summary>
-    NotUnderstood,
+    Unsupported,
 }
 
 /// <summary>A row of the decision table.</summary>
@@ -46,7 +46,7 @@ internal enum RecoveryVerdict
 /// <param name="BelowDurableEnd">The verdict if this position is known to have been durable.</param>
 /// <param name="FromDurableEndOn">The verdict otherwise.</param>
 /// <param name="What">The finding in words, for messages.</param>
-internal sealed record RecoveryRule(FoundAtPlace Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
+internal sealed record RecoveryRule(RecordFinding Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
 
 /// <summary>Decides whether startup has found the end of the log, a torn tail or corruption. <c>FORMAT.md</c> has the same table, with the reason for
 /// each row.</summary>
@@ -55,19 +55,19 @@ internal static class RecoveryTable
     /// <summary>One rule per finding, in the order of the findings.</summary>
     internal static readonly RecoveryRule[] Rules =
     [
-        new(FoundAtPlace.Record, RecoveryVerdict.Accept, RecoveryVerdict.Accept, "a record"),
-        new(FoundAtPlace.Nothing, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "a durable record is missing"),
-        new(FoundAtPlace.Stale, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "older or damaged bytes have replaced a durable record"),
-        new(FoundAtPlace.DamagedHeader, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the header of a durable record is damaged"),
-        new(FoundAtPlace.DamagedBody, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the body of a durable record is damaged"),
-        new(FoundAtPlace.Unknown, RecoveryVerdict.NotUnderstood, RecoveryVerdict.NotUnderstood,
+        new(RecordFinding.Record, RecoveryVerdict.Accept, RecoveryVerdict.Accept, "a record"),
+        new(RecordFinding.Nothing, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "a durable record is missing"),
+        new(RecordFinding.Stale, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "older or damaged bytes have replaced a durable record"),
+        new(RecordFinding.DamagedHeader, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the header of a durable record is damaged"),
+        new(RecordFinding.DamagedBody, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the body of a durable record is damaged"),
+        new(RecordFinding.Unknown, RecoveryVerdict.Unsupported, RecoveryVerdict.Unsupported,
             "an intact record has a kind that this version does not know"),
     ];
 
     /// <summary>Returns the rule for a finding.</summary>
-    internal static RecoveryRule RuleFor(FoundAtPlace found) => Rules[(int)found];
+    internal static RecoveryRule RuleFor(RecordFinding found) => Rules[(int)found];
 
     /// <summary>Returns the verdict on a finding.</summary>
-    internal static RecoveryVerdict Decide(FoundAtPlace found, bool isBelowDurableEnd)
+    internal static RecoveryVerdict Decide(RecordFinding found, bool isBelowDurableEnd)
         => isBelowDurableEnd ? RuleFor(found).BelowDurableEnd : RuleFor(found).FromDurableEndOn;
 }

@@ -2,23 +2,23 @@ using RaftStore.Raft;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Hands out committed entries piece by piece while a log is read, so that only entries that may still be cut stay in memory.</summary>
+/// <summary>Delivers committed entries piece by piece while a log is read, so that only entries that may still be truncated stay in memory.</summary>
 /// <remarks>
-/// Every record's header contains the commit index that this node knew when it made the record's request. The entries up to that index are before the
-/// record, or after it in the same request. No later record cuts them: a committed entry is never truncated, and a snapshot replaces the log only if it
-/// reaches further. So every entry in the log up to the highest commit index seen so far is committed. If some are missing, because a crash cut a
-/// request short, only the same entries can take their place.
+/// Every record's header contains the commit index that this node knew when it made the record's request. The entries up to that index are before the record,
+/// or after it in the same request. No later record truncates them: a committed entry is never truncated, and a snapshot replaces the log only if it reaches
+/// further. So every entry in the log up to the highest commit index seen so far is committed. If some are missing, because a crash cut a request short, only
+/// the same entries can take their place.
 /// </remarks>
 /// <param name="snapshot">The last entry of the snapshot that the log continues from.</param>
-/// <param name="intake">Receives the entries.</param>
-/// <param name="pieceBytes">How many bytes of records to read before handing out again. Each time, the rest of the log's list moves up, which takes a
-/// while.</param>
-internal sealed class ReplayBuffer(EntryId snapshot, ReplaySink intake, long pieceBytes)
+/// <param name="sink">Receives the entries.</param>
+/// <param name="pieceBytes">How many bytes of records to read before delivering again. Each delivery shifts the list of remaining batches, so it must not
+/// happen too often.</param>
+internal sealed class ReplayBuffer(EntryId snapshot, ReplaySink sink, long pieceBytes)
 {
     private long _waitingBytes;
 
     /// <summary>Starts the next segment.</summary>
-    internal void BeginSegment(int number, int count) => intake.SegmentStarted(number, count);
+    internal void BeginSegment(int number, int count) => sink.SegmentStarted(number, count);
 
     /// <summary>Called when a record was replayed.</summary>
     internal void Add(ScannedLog log, long recordBytes)
@@ -30,10 +30,10 @@ internal sealed class ReplayBuffer(EntryId snapshot, ReplaySink intake, long pie
         }
     }
 
-    /// <summary>Hands out everything known to be committed.</summary>
+    /// <summary>Delivers everything known to be committed.</summary>
     internal void Push(ScannedLog log)
     {
         _waitingBytes = 0;
-        log.Replay.HandOut(log.CommitIndex, snapshot, intake.Committed);
+        log.Replay.Deliver(log.CommitIndex, snapshot, sink.Committed);
     }
 }

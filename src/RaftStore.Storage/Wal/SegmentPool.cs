@@ -82,9 +82,9 @@ internal sealed class SegmentPool
 
     /// <summary>Creates the next slice of a spare, unless the finished spare would leave fewer free bytes than this.</summary>
     /// <returns>False if it would.</returns>
-    internal bool TryBuildSlice(long keptFreeBytes)
+    internal bool TryBuildSlice(long minFreeBytes)
     {
-        if (keptFreeBytes > 0 && _files.FreeBytes(_directory) - (_options.SegmentBytes - BuiltBytes) < keptFreeBytes)
+        if (minFreeBytes > 0 && _files.FreeBytes(_directory) - (_options.SegmentBytes - BuiltBytes) < minFreeBytes)
         {
             return false;
         }
@@ -100,7 +100,7 @@ internal sealed class SegmentPool
     {
         try
         {
-            _building ??= DurableFiles.CreateAnew(_files, BuildPath);
+            _building ??= DurableFiles.CreateOrReplace(_files, BuildPath);
             for (long end = Math.Min(BuiltBytes + SliceBytes, _options.SegmentBytes); BuiltBytes < end; BuiltBytes += Zeros.Length)
             {
                 _building.Write(BuiltBytes, Zeros);
@@ -137,7 +137,7 @@ internal sealed class SegmentPool
     }
 
     /// <summary>Frees the unfinished spare, and all finished ones except one.</summary>
-    internal void Yield()
+    internal void Release()
     {
         Abandon();
         while (_spareCount > 1)

@@ -27,13 +27,11 @@ internal sealed class SegmentReader : IDisposable
         LengthBytes = _file.LengthBytes;
     }
 
-    /// <summary>The file.</summary>
     internal string Path { get; }
 
     /// <summary>The sequence number in its name.</summary>
     internal long Sequence { get; }
 
-    /// <summary>Its length in bytes.</summary>
     internal long LengthBytes { get; }
 
     /// <summary>The next <paramref name="count"/> bytes, at most one window; fewer at the end of the file. Valid until the next call.</summary>

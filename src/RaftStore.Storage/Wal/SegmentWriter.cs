@@ -54,11 +54,11 @@ internal sealed class SegmentWriter
             Array.Resize(ref _buffer, Math.Min(_maxBufferBytes, Math.Max(MinBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count)))));
         }
 
-        Span<byte> room = _buffer.AsSpan(_count, count);
+        Span<byte> space = _buffer.AsSpan(_count, count);
         _count += count;
         EndBytes += count;
         IsDirty = true;
-        return room;
+        return space;
     }
 
     /// <summary>Appends a body, and zeros to align the next record.</summary>

@@ -50,7 +50,6 @@ internal sealed class SlotFile : IDisposable
         _cluster = cluster;
     }
 
-    /// <summary>The file.</summary>
     internal string Path { get; }
 
     /// <summary>Creates the file durably, with the same value in both slots.</summary>

@@ -28,25 +28,25 @@ internal readonly record struct TailEvidence(LogPosition ProvenDurable, long Tor
                 continue;
             }
 
-            int place = 0;
-            for (; place + RecordHeader.Bytes <= window.Length; place += RecordHeader.Alignment)
+            int position = 0;
+            for (; position + RecordHeader.Bytes <= window.Length; position += RecordHeader.Alignment)
             {
-                ReadOnlySpan<byte> candidate = window.Slice(place, RecordHeader.Bytes);
+                ReadOnlySpan<byte> candidate = window.Slice(position, RecordHeader.Bytes);
                 if (BinaryPrimitives.ReadInt64LittleEndian(candidate[8..]) == reader.Sequence
-                    && BinaryPrimitives.ReadInt64LittleEndian(candidate[16..]) == offset + place
+                    && BinaryPrimitives.ReadInt64LittleEndian(candidate[16..]) == offset + position
                     && RecordHeader.TryDecode(candidate, out RecordHeader header, out _))
                 {
                     proven = header.ProvenDurable > proven ? header.ProvenDurable : proven;
-                    tornEnd = header.Epoch == epoch ? Math.Max(tornEnd, offset + place + RecordHeader.RecordBytes(header.BodyBytes)) : tornEnd;
+                    tornEnd = header.Epoch == epoch ? Math.Max(tornEnd, offset + position + RecordHeader.RecordBytes(header.BodyBytes)) : tornEnd;
                 }
             }
 
-            if (place == 0)
+            if (position == 0)
             {
                 break;
             }
 
-            offset += place;
+            offset += position;
         }
 
         return new TailEvidence(proven, Math.Min(tornEnd, Math.Max(reader.LengthBytes, fromBytes)));

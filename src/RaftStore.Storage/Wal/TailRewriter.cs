@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Rewrites the last segment of a log, and makes it durable, if it contains bytes that were never recorded as durable.</summary>
-/// <remarks>Syncing the bytes that were read would prove nothing. After a failed sync, Linux still shows the written bytes but marks their pages clean.
-/// The next sync then succeeds without writing them, and a power cut loses them. Only pages that are written again reach the disk.</remarks>
+/// <remarks>Syncing the bytes that were read would prove nothing. After a failed sync, Linux still shows the written bytes but marks their pages clean. The
+/// next sync then succeeds without writing them, and a power failure loses them. Only pages that are written again reach the disk.</remarks>
 internal static class TailRewriter
 {
     /// <summary>How much is read and written at a time.</summary>
@@ -50,19 +50,19 @@ internal static class TailRewriter
     private static void CheckUnchanged(IFileSystem files, string directory, LogPosition end, uint endChain)
     {
         using SegmentReader reader = new(files, directory, end.Segment);
-        LogPosition place = new(end.Segment, SegmentHeader.Bytes);
+        LogPosition position = new(end.Segment, SegmentHeader.Bytes);
         bool isWhole = SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out _, out uint chain, out _);
-        while (isWhole && place < end)
+        while (isWhole && position < end)
         {
-            isWhole = RecordReader.Read(reader, place, chain, minEpoch: 0, maxEpoch: uint.MaxValue, wantedAfter: long.MaxValue,
-                out ScannedRecord record) == FoundAtPlace.Record;
+            isWhole = RecordReader.Read(reader, position, chain, minEpoch: 0, maxEpoch: uint.MaxValue, wantedAfter: long.MaxValue,
+                out ScannedRecord record) == RecordFinding.Record;
             chain = record.Crc;
-            place = place with { OffsetBytes = place.OffsetBytes + record.LengthBytes };
+            position = position with { OffsetBytes = position.OffsetBytes + record.LengthBytes };
         }
 
-        if (!isWhole || place != end || chain != endChain)
+        if (!isWhole || position != end || chain != endChain)
         {
-            throw new StorageIoException("pread", reader.Path, place.OffsetBytes, Errno.InputOutput,
+            throw new StorageIoException("pread", reader.Path, position.OffsetBytes, Errno.InputOutput,
                 "part of the log had never reached the disk and has just disappeared. Start this node again: it recovers from what is left");
         }
     }

@@ -38,7 +38,7 @@ internal static class WalDirectory
     }
 
     /// <summary>True if a log was started here. Any file that is missing was then lost.</summary>
-    internal static bool IsBegun(IFileSystem files, string directory)
+    internal static bool IsInitialized(IFileSystem files, string directory)
         => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableEndFile.Name));
 
     /// <summary>Starts an empty log in an existing directory: term 0, no vote, no entry. The caller must be sure that no vote or entry from this directory
@@ -49,7 +49,7 @@ internal static class WalDirectory
         if (ListSegments(files, directory) is [long first, ..])
         {
             throw new DataDirectoryException(SegmentPath(directory, first), -1,
-                "this directory holds a segment, but no log was started here: somebody put it there. Move it away");
+                "this directory holds a segment, but no log was started here. Move the segment away");
         }
 
         HardStateFile.Create(files, directory, cluster);
@@ -58,14 +58,14 @@ internal static class WalDirectory
 
     /// <summary>Makes sure that both small files exist, and starts a log if there was none.</summary>
     /// <exception cref="DataDirectoryException">A file is missing, and no crash can have removed it.</exception>
-    internal static void BeginWhereEmpty(IFileSystem files, string directory, ClusterId cluster)
+    internal static void InitializeIfEmpty(IFileSystem files, string directory, ClusterId cluster)
     {
         if (!files.DirectoryExists(directory))
         {
             files.CreateDirectory(directory);
         }
 
-        if (IsBegun(files, directory))
+        if (IsInitialized(files, directory))
         {
             return;
         }

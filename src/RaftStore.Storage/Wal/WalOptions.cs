@@ -14,7 +14,7 @@ public sealed class WalOptions
     /// disk that would otherwise be free. A follower that needs more gets the snapshot. A full disk takes all of it back.</summary>
     public long MaxRetainedBytes { get; init; } = 1L << 30;
 
-    /// <summary>How much of that is kept if this many bytes of the disk are free or used by the log: a quarter. The rest is for the next snapshot, and
-    /// for entries until it exists.</summary>
-    internal long KeptBytes(long roomBytes) => Math.Min(MaxRetainedBytes, roomBytes / 4);
+    /// <summary>How many bytes to retain, given the bytes that are free or used by the log: at most a quarter. The rest is for the next snapshot, and for new
+    /// entries until it exists.</summary>
+    internal long RetainedBytes(long availableBytes) => Math.Min(MaxRetainedBytes, availableBytes / 4);
 }

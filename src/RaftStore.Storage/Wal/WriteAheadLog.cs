@@ -48,14 +48,14 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>, the last entry
     /// of the newest valid snapshot ((0, 0) for none).</summary>
-    /// <param name="intake">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
+    /// <param name="sink">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
     /// <exception cref="DataDirectoryException">It is damaged, from another cluster or too new, or there is a gap between it and the snapshot.</exception>
     public static WriteAheadLog Open(
-        IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, ReplaySink? intake = null)
+        IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, ReplaySink? sink = null)
     {
         Invariant.Check(options.SegmentBytes >= 64 << 10 && System.Numerics.BitOperations.IsPow2(options.SegmentBytes),
             $"a segment cannot have {options.SegmentBytes} bytes");
-        WalDirectory.BeginWhereEmpty(files, directory, cluster);
+        WalDirectory.InitializeIfEmpty(files, directory, cluster);
         HardStateFile? hardState = null;
         DurableEndFile? durable = null;
         WriteAheadLog? log = null;
@@ -65,11 +65,11 @@ public sealed class WriteAheadLog : IDisposable
             durable = DurableEndFile.Open(files, directory, cluster);
             ScannedLog scanned = LogScanner.Scan(
                 files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
-                    handOut: HandOut(snapshot, intake, options));
-            bool goesOn = GoesOnFrom(snapshot, scanned, directory);
+                    replayBuffer: BufferFor(snapshot, sink, options));
+            bool continuesFromSnapshot = ContinuesFrom(snapshot, scanned, directory);
             log = new WriteAheadLog(files, directory, cluster, options, hardState, durable, scanned);
-            List<EntryBatch> batches = goesOn ? scanned.Replay.After(snapshot.Index) : [];
-            log.Begin(scanned, snapshot, mustReset: !goesOn);
+            List<EntryBatch> batches = continuesFromSnapshot ? scanned.Replay.After(snapshot.Index) : [];
+            log.Begin(scanned, snapshot, mustReset: !continuesFromSnapshot);
             recovered = RecoveredLog.Of(scanned, hardState.Value, snapshot, batches);
             return log;
         }
@@ -82,16 +82,17 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Reads what <see cref="Open"/> would recover, and changes nothing on the disk. Nobody may act on the result as a member.</summary>
+    /// <summary>Reads what <see cref="Open"/> would recover, and changes nothing on the disk. The result may not be durable, so a node must not vote or
+    /// acknowledge based on it.</summary>
     /// <exception cref="DataDirectoryException">As for <see cref="Open"/>, and if no log was started.</exception>
-    public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? intake = null)
+    public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? sink = null)
     {
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
         using DurableEndFile durable = DurableEndFile.Open(files, directory, cluster);
         ScannedLog scanned = LogScanner.Scan(
             files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
-                handOut: HandOut(snapshot, intake, options));
-        List<EntryBatch> batches = GoesOnFrom(snapshot, scanned, directory) ? scanned.Replay.After(snapshot.Index) : [];
+                replayBuffer: BufferFor(snapshot, sink, options));
+        List<EntryBatch> batches = ContinuesFrom(snapshot, scanned, directory) ? scanned.Replay.After(snapshot.Index) : [];
         return RecoveredLog.Of(scanned, hardState.Value, snapshot, batches);
     }
 
@@ -117,8 +118,8 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.</summary>
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
-    /// <summary>True if the spare can no longer wait for a quiet moment. Once a quarter of the current segment is full, the spare is written twice as
-    /// fast as the segment fills, so it is ready at three quarters.</summary>
+    /// <summary>True if the spare can no longer wait until the log is idle. Once a quarter of the current segment is full, the spare is written twice as fast
+    /// as the segment fills, so it is ready at three quarters.</summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
     /// <summary>Adds a request to the next <see cref="Sync"/>. A hard state is durable when this returns, so that no entry of its term can reach the
@@ -189,7 +190,7 @@ public sealed class WriteAheadLog : IDisposable
         CheckUsable();
         Invariant.Check(!_writer.IsDirty, $"the log cannot be purged up to {index} between an append and its sync");
         _extent.Cover(index);
-        index = Math.Min(index, Math.Max(neededAfter, _extent.IndexBefore(_options.KeptBytes(_files.FreeBytes(_directory) + _extent.HeldBytes))));
+        index = Math.Min(index, Math.Max(neededAfter, _extent.IndexBefore(_options.RetainedBytes(_files.FreeBytes(_directory) + _extent.HeldBytes))));
         _extent.Purge(index);
         int count = 0;
         while (count < _segments.Count - 1 && _segments[count].LastIndex <= index)
@@ -223,16 +224,16 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Writes the next slice of a spare segment, at most a mebibyte.</summary>
-    /// <param name="keptFreeBytes">How many bytes the finished spare must leave free on the disk.</param>
+    /// <summary>Writes the next slice of a spare segment, at most 1 MiB.</summary>
+    /// <param name="minFreeBytes">How many bytes the finished spare must leave free on the disk.</param>
     /// <returns>False if the disk is full: nothing is lost yet, and a later attempt may succeed.</returns>
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
-    public bool PrepareSpare(long keptFreeBytes = 0)
+    public bool PrepareSpare(long minFreeBytes = 0)
     {
         CheckUsable();
         try
         {
-            return !_pool.NeedsSpare || _pool.TryBuildSlice(keptFreeBytes);
+            return !_pool.NeedsSpare || _pool.TryBuildSlice(minFreeBytes);
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
@@ -249,7 +250,7 @@ public sealed class WriteAheadLog : IDisposable
     public void ReleaseSpace()
     {
         Purge(CoveredIndex);
-        _pool.Yield();
+        _pool.Release();
     }
 
     /// <summary>Closes the files. Appended entries that were not synced are lost, as in a crash.</summary>
@@ -263,23 +264,23 @@ public sealed class WriteAheadLog : IDisposable
         _hardState.Dispose();
     }
 
-    /// <summary>Whether the scanned log continues from the snapshot; see <see cref="LogReplay.GoesOnFrom"/>.</summary>
+    /// <summary>Whether the scanned log continues from the snapshot; see <see cref="LogReplay.ContinuesFrom"/>.</summary>
     /// <exception cref="DataDirectoryException">They do not fit together.</exception>
-    internal static bool GoesOnFrom(EntryId snapshot, ScannedLog scanned, string directory)
+    internal static bool ContinuesFrom(EntryId snapshot, ScannedLog scanned, string directory)
     {
-        bool goesOn = scanned.Replay.GoesOnFrom(snapshot, out string? error);
+        bool continuesFromSnapshot = scanned.Replay.ContinuesFrom(snapshot, out string? error);
         return error is null
-            ? goesOn
+            ? continuesFromSnapshot
             : throw new DataDirectoryException(WalDirectory.SegmentPath(directory, scanned.GapSequence), 0, $"{error}. {WalDirectory.Advice}");
     }
 
-    private static ReplayBuffer? HandOut(EntryId snapshot, ReplaySink? intake, WalOptions options)
-        => intake is null ? null : new ReplayBuffer(snapshot, intake, pieceBytes: options.SegmentBytes >> 6);
+    private static ReplayBuffer? BufferFor(EntryId snapshot, ReplaySink? sink, WalOptions options)
+        => sink is null ? null : new ReplayBuffer(snapshot, sink, pieceBytes: options.SegmentBytes >> 6);
 
     private static long LengthStepBytes(WalOptions options) => options.SegmentBytes >> 10;
 
-    /// <summary>Makes the recovered log durable, repairs the differences that a crash or rot left, and prepares the log for writing. Nothing on the
-    /// disk has changed before this.</summary>
+    /// <summary>Makes the recovered log durable, repairs the differences that a crash or bit rot left, and prepares the log for writing. Nothing on the disk
+    /// has changed before this.</summary>
     private void Begin(ScannedLog scanned, EntryId snapshot, bool mustReset)
     {
         // The bytes just read may exist only in the page cache, which may consider them written.

@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Text.RegularExpressions;
 using RaftStore.Cluster.Settings;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon.CommandLine;
 
@@ -79,7 +80,8 @@ internal static partial class SettingSources
         foreach (DictionaryEntry entry in environment)
         {
             string variable = (string)entry.Key;
-            if (!variable.StartsWith(SettingDefinitions.EnvironmentPrefix, StringComparison.Ordinal) || IsServiceLink(variable, (string?)entry.Value))
+            if (!variable.StartsWith(SettingDefinitions.EnvironmentPrefix, StringComparison.Ordinal) || IsServiceLink(variable, (string?)entry.Value)
+                || variable == FileSystems.EnvironmentVariable)
             {
                 continue;
             }

@@ -8,7 +8,7 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Auth;
 
-/// <summary>The state machine refuses what somebody may not do, whichever way they ask, and tells them nothing about it.</summary>
+/// <summary>The state machine refuses what a caller may not do, however it asks, and reveals nothing.</summary>
 public sealed class AccessTests
 {
     private const long Root = 10;
@@ -58,7 +58,7 @@ public sealed class AccessTests
 
     [Theory]
     [MemberData(nameof(Writes))]
-    public void Command_OfSomebody_NeedsTheirRight(string what, long account, KvStatus expected)
+    public void Command_OfAnAccount_NeedsItsPermission(string what, long account, KvStatus expected)
     {
         ReadOnlyMemory<byte> command = what switch
         {
@@ -133,7 +133,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void IdempotencyKey_OfSomebodyElse_TellsNothing()
+    public void IdempotencyKey_OfAnotherAccount_RevealsNothing()
     {
         ReadOnlyMemory<byte> put = IdempotentCommand.Encode("key", PutCommand.Encode("a/1"u8, "new"u8, wantsPrevious: true));
 
@@ -143,7 +143,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void IdempotencyKey_RefusedForWantOfARight_IsNotRemembered()
+    public void IdempotencyKey_RefusedForAMissingPermission_IsNotRemembered()
     {
         ReadOnlyMemory<byte> put = IdempotentCommand.Encode("key", PutCommand.Encode("b/1"u8, "new"u8));
         Assert.Equal(KvStatus.Forbidden, As(Both, put).Status);
@@ -153,7 +153,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void View_ForSomebody_ShowsOnlyWhatTheyMayRead()
+    public void View_Restricted_ShowsOnlyPermittedKeys()
     {
         KvView view = _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(Reader));
 
@@ -168,7 +168,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Change_DecidedOnOldRules_IsRefused()
+    public void AuthChange_StaleRevision_IsRefused()
     {
         Assert.Equal(KvStatus.ConditionFailed, As(Root, new AuthChange(0, IsEnabled: false).Encode()).Status);
         Assert.Equal(KvStatus.Done, As(Root, new AuthChange(1, IsEnabled: false).Encode()).Status);
@@ -177,7 +177,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Account_RemovedAndMadeAgain_DoesNotGetTheOldOnesCommands()
+    public void Account_Recreated_RefusesCommandsOfTheOldOne()
     {
         AuthAccount both = _store.Current.Table<AuthView>().FindUser("both")!;
         As(Root, (new AuthChange(1, IsEnabled: true) { Removals = [both] }).Encode());
@@ -188,7 +188,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Snapshot_OfUsersAndLogins_BringsThemBack()
+    public void Snapshot_OfUsersAndLogins_RestoresThem()
     {
         As(Root, new LoginCommand(new Login(7, Both, 0, 1000), 0).Encode());
         As(Root, new LoginCommand(new Login(8, Both, 0, 5000), 1000).Encode());

@@ -22,7 +22,7 @@ public sealed class RangeSetTests
     }
 
     [Fact]
-    public void Contains_EveryKey_HoweverThatIsSaid()
+    public void Contains_EveryKey_WithOrWithoutAStart()
     {
         Assert.True(new RangeSet([KeyRange.From(new byte[1])]).Contains(KeyRange.Prefix(default)));
         Assert.True(new RangeSet([KeyRange.Prefix(default)]).Contains(KeyRange.From(new byte[1])));

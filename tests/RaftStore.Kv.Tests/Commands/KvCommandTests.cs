@@ -137,7 +137,7 @@ public sealed class KvCommandTests
     }
 
     [Fact]
-    public void PutInPlace_ValueBehindRoom_IsSamePut()
+    public void PutInPlace_ValueAfterPrefix_IsSamePut()
     {
         KvCondition condition = new(KvConditionKind.ModRevisionIs, 7);
         byte[] buffer = [.. new byte[PutCommand.HeaderBytes + 3], .. "value"u8];

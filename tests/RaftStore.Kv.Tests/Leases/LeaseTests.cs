@@ -228,7 +228,7 @@ public sealed class LeaseTests
         Assert.Equal(KvStatus.Done, Put("a", PutLease.WithTtl(1000)).Status);
         Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
 
-        // Somebody else's key with a ttl is one more lease for whoever puts it.
+        // Another account's key with a ttl is one more lease for whoever puts it.
         Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: PutLease.WithTtl(1000))).Span).Status);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
         Assert.Equal(KvStatus.TooManyLeases, Put("a", PutLease.WithTtl(1000)).Status);

@@ -6,7 +6,7 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Leases;
 
-/// <summary>Locks, fences, and commands that are carried out once.</summary>
+/// <summary>Locks, fences, and commands that are executed once.</summary>
 public sealed class LockTests
 {
     private KvStore _store = new();
@@ -115,7 +115,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Leave_OnlyRequestWithTheToken_GivesTheLockBack()
+    public void Leave_OnlyRequestWithTheToken_ReleasesTheLock()
     {
         KvResult held = Acquire("a");
         KvResult waiting = Acquire("b");
@@ -128,7 +128,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Leave_LockGotMeanwhile_SaysSoOrGivesItBack()
+    public void Leave_LockAcquiredMeanwhile_ReportsOrReleasesIt()
     {
         KvResult holder = Acquire("a");
         KvResult waiting = Acquire("b");
@@ -195,7 +195,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Once_RepeatedCommand_ReturnsTheFirstResult()
+    public void Idempotent_RepeatedCommand_ReturnsTheFirstResult()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8, wantsPrevious: true);
         KvResult first = Apply(IdempotentCommand.Encode("try-1", put).Span);
@@ -211,7 +211,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Once_RefusedCommand_IsRefusedAgainAlthoughItWouldPassNow()
+    public void Idempotent_RefusedCommand_IsRefusedAgainAlthoughItWouldPassNow()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8, new KvCondition(KvConditionKind.Exists, 0));
         Assert.Equal(KvStatus.ConditionFailed, Apply(IdempotentCommand.Encode("x", put).Span).Status);
@@ -221,7 +221,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Once_AfterTenMinutes_IsCarriedOutAgain()
+    public void Idempotent_AfterTenMinutes_IsExecutedAgain()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8);
         Apply(IdempotentCommand.Encode("x", put).Span);
@@ -233,7 +233,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Once_ADayAfterABurst_IsCarriedOutAgain()
+    public void Idempotent_ADayAfterABurst_IsExecutedAgain()
     {
         for (int i = 0; i < 20; i++)
         {
@@ -248,7 +248,7 @@ public sealed class LockTests
     [Theory]
     [InlineData(1)]
     [InlineData(127)]
-    public void Once_DeepTransaction_CanBeRepeated(int depth)
+    public void Idempotent_DeepTransaction_CanBeRepeated(int depth)
     {
         Apply(PutCommand.Encode("k"u8, "1"u8));
         KvOperations operations = new();
@@ -268,7 +268,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Once_LongTransaction_RemembersItsWholeResult()
+    public void Idempotent_LongTransaction_RemembersItsWholeResult()
     {
         for (int i = 0; i < 100; i++)
         {

@@ -80,7 +80,7 @@ public sealed class MixedCommandsTests
             _ => command,
         };
 
-        // Most of them are from somebody who exists.
+        // Most of them are from an existing account.
         return _random.Next(3) == 0 ? command : AuthorizedCommand.Encode(_random.Next(1, 6), command).ToArray();
     }
 

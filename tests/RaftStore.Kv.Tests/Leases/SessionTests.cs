@@ -13,7 +13,7 @@ public sealed class SessionTests
     private long _timeMs;
 
     [Fact]
-    public void Key_ResultForgotten_IsRefusedAndNotCarriedOutAgain()
+    public void Key_ResultForgotten_IsRefusedAndNotExecutedAgain()
     {
         long session = Open();
         Assert.Equal(1, Put(session, 1).Version);
@@ -28,7 +28,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Key_RepeatedWhenItsResultIsJustTooOld_IsNotCarriedOutAgain()
+    public void Key_RepeatedWhenItsResultIsJustTooOld_IsNotExecutedAgain()
     {
         long session = Open();
         for (int sequence = 1; sequence <= 20; sequence++)
@@ -59,7 +59,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Key_Acknowledged_IsSettledForGood()
+    public void Key_Acknowledged_StaysSettled()
     {
         long session = Open();
         for (int sequence = 1; sequence <= 5; sequence++)
@@ -77,7 +77,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Session_Used_LivesOnAndUnused_Ends()
+    public void Session_ExpiresOnlyWhileUnused()
     {
         long session = Open();
         Apply(new ExpireLeasesCommand(1).Encode());

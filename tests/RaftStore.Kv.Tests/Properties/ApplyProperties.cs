@@ -15,7 +15,7 @@ public sealed class ApplyProperties
     private static readonly CommandGenerators Commands = CommandGenerators.Small;
 
     [Fact]
-    public void Generators_EveryKindOfCommand_IsCarriedOut()
+    public void Generators_EveryKindOfCommand_IsExecuted()
     {
         SortedSet<byte> missing = [.. Enumerable.Range(0, 256).Select(kind => (byte)kind).Where(kind => CommandList.Find([kind]) is not null)];
         foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(RulesVersion.Latest), Gen.Const(false)).Array[1000].Single())

@@ -113,7 +113,8 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             range.Start, isRange || range.Start.IsEmpty ? range : null, target, how, number, target == KvCompareTarget.Value ? operand : []));
 
     private Gen<AuthRecord> Record => Gen.OneOf(
-        Gen.Select(Name, Gen.Select(Range, Gen.Int[1, 3], (keys, access) => new KeyPermission(keys, (KeyAccess)access)).Array[0, 3], Gen.Enum<AdminPermissions>(),
+        Gen.Select(Name, Gen.Select(Range, Gen.Int[1, 3], (keys, access) => new KeyPermission(keys, (KeyAccess)access)).Array[0, 3],
+            Gen.Enum<AdminPermissions>(),
             AuthRecord (name, permissions, admin) => new AuthRole(name, permissions, admin)),
         Gen.Select(Name, Gen.Bool, Positive.Array[3], Name, Name.Array[0, 2],
             AuthRecord (name, isToken, numbers, secret, roles) => new AuthAccount(name, isToken, numbers[0], secret, numbers[1], numbers[2], roles)));

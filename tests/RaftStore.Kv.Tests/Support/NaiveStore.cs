@@ -10,7 +10,7 @@ internal sealed class NaiveStore(KvLimits limits)
     private readonly List<NaiveVersion> _all = [];
     private long _elapsedMs;
 
-    /// <summary>The revision before the transaction that is being carried out.</summary>
+    /// <summary>The revision before the transaction that is being executed.</summary>
     private long? _beforeTransaction;
 
     internal long Revision { get; private set; } = 1;
@@ -118,7 +118,7 @@ internal sealed class NaiveStore(KvLimits limits)
 
     internal KvStatus Transact(NaiveTransaction transaction)
     {
-        // All comparisons see the state before the transaction, so the operations can be listed before any of them is carried out.
+        // All comparisons see the state before the transaction, so the operations can be listed before any of them is executed.
         List<NaiveOperation> operations = [.. Chosen(transaction)];
         int putBytes = operations.Sum(operation => operation.PutBytes);
         if (putBytes > 0 && StoredBytes + putBytes > limits.QuotaBytes)

@@ -324,7 +324,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void Read_OfAView_AnswersLikeTheLog()
+    public void Read_OfAView_GivesTheSameResultAsTheLog()
     {
         Put("a", "1");
         Put("b", "2");
@@ -359,7 +359,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void Answer_LongerThanAFrame_IsRefused()
+    public void Response_LongerThanAFrame_IsRefused()
     {
         Put("k", new string('x', 1_000_000));
 
@@ -390,7 +390,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void Comparison_FailedOnTheLongestValue_StillAnswers()
+    public void Comparison_FailedOnTheLongestValue_StillReturnsAResult()
     {
         _store.Apply(++_index, 0, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 16 << 20)]));
         _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Of("k"), new byte[16 << 20]));

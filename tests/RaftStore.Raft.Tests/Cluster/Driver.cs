@@ -79,7 +79,7 @@ internal sealed class Driver
     public static AppendEntries Append(uint from, uint to, long term, EntryId prev, long commit, params EntryBatch[] batches)
         => new(Node(from), Node(to), term, prev, [.. batches], commit);
 
-    /// <summary>Lets time pass, and carries out the resulting work.</summary>
+    /// <summary>Lets time pass, and executes the resulting work.</summary>
     public void Elapse(long ms)
     {
         NowMs += ms;
@@ -241,7 +241,7 @@ internal sealed class Driver
 
     public MemberProgress ProgressOf(uint id) => Raft.Progress.Single(member => member.Id == Node(id));
 
-    /// <summary>Carries out the core's requests, but leaves writes to <see cref="Sync"/>.</summary>
+    /// <summary>Executes the core's requests, but leaves writes to <see cref="Sync"/>.</summary>
     public void Take()
     {
         while (true)

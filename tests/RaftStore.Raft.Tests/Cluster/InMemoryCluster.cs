@@ -76,7 +76,7 @@ internal sealed class InMemoryCluster
 
     public long HighestTerm => _checker.HighestTerm;
 
-    /// <summary>Everybody who was ever a member, founders first.</summary>
+    /// <summary>Everybody who was ever a member, initial members first.</summary>
     public IReadOnlyList<TestMember> Members => _members;
 
     /// <summary>Whether an invalid message fails the run. If members come and go, a leader may receive an answer that it no longer expects.</summary>
@@ -165,7 +165,7 @@ internal sealed class InMemoryCluster
         var id = new ReadId(++_nextRead);
         _readFloors.Add(id, _checker.CommittedIndex);
         member.Raft!.ReadIndex(id);
-        Pump(member);
+        Drain(member);
         return id;
     }
 
@@ -189,7 +189,7 @@ internal sealed class InMemoryCluster
         Assert.False(member.IsUp);
         member.Start(NowMs, _prng.Next());
         ScheduleTick(member, member.LivesLived);
-        Pump(member);
+        Drain(member);
     }
 
     /// <summary>Cuts a node off from all others.</summary>
@@ -220,8 +220,8 @@ internal sealed class InMemoryCluster
         ? $"{member.Id}: {raft.Role} {raft.Term}, log {raft.LastEntry}, commit {raft.CommitIndex}, applied {raft.AppliedIndex}, durable {raft.DurableIndex}"
         : $"{member.Id}: down"));
 
-    /// <summary>Carries out the core's requests until there are none.</summary>
-    public void Pump(TestMember member)
+    /// <summary>Executes the core's requests until there are none.</summary>
+    public void Drain(TestMember member)
     {
         while (member.Raft is { } raft)
         {
@@ -276,7 +276,7 @@ internal sealed class InMemoryCluster
             LogFetchResponse fetched = member.Disk.Read(request);
             BacklogsRead += fetched.Before is null ? 0 : 1;
             member.Raft!.LogFetched(fetched);
-            Pump(member);
+            Drain(member);
         }
     });
 
@@ -295,7 +295,7 @@ internal sealed class InMemoryCluster
     private T Ask<T>(TestMember member, Func<RaftNode, T> verb)
     {
         T result = verb(member.Raft!);
-        Pump(member);
+        Drain(member);
         return result;
     }
 
@@ -315,7 +315,7 @@ internal sealed class InMemoryCluster
         if (member.IsUp && member.LivesLived == life)
         {
             member.Raft!.Tick(NowMs);
-            Pump(member);
+            Drain(member);
             _checker.CheckStaleness(member, NowMs);
             _transfers.Resend(member);
             ScheduleTick(member, life);
@@ -338,7 +338,7 @@ internal sealed class InMemoryCluster
         PersistRequest request = member.CompleteWrite();
         _checker.Wrote(member, request);
         member.Held.Persisted(request.Token, member.Raft!.Term);
-        Pump(member);
+        Drain(member);
     });
 
     private void Send(Message message)
@@ -383,7 +383,7 @@ internal sealed class InMemoryCluster
             _transfers.Answered(receiver, response);
         }
 
-        Pump(receiver);
+        Drain(receiver);
     }
 
     private void TakeSnapshotWhenDue(TestMember member)

@@ -34,11 +34,11 @@ public sealed class RandomMembershipTests
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public void MembersComeAndGo_AnySeed_SafeAndLiveOnceHealed(int size, ulong seed) => Run(size, seed);
+    public void MembershipChurn_AnySeed_SafeAndLiveOnceHealed(int size, ulong seed) => Run(size, seed);
 
     // A run in which nothing happens proves nothing.
     [Fact]
-    public void MembersComeAndGo_HundredSeeds_MeetEverySituation()
+    public void MembershipChurn_HundredSeeds_ReachEveryCoveragePoint()
     {
         const int situations = 8;
         for (ulong seed = 101; seed <= 200 && _seen.Count < situations; seed++)

@@ -26,7 +26,7 @@ public sealed class RandomRunTests
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public void EverythingAtOnce_AnySeed_SafeAndLiveOnceHealed(int size, ulong seed)
+    public void AllFaults_AnySeed_SafeAndLiveOnceHealed(int size, ulong seed)
     {
         _prng = new Prng((seed * 1000) + (ulong)size);
         _cluster = new InMemoryCluster(size, _prng.Next(), SmallBounds())

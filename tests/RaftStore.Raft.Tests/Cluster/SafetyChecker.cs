@@ -7,9 +7,9 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Tests.Cluster;
 
 /// <summary>Checks the five properties of Figure 3.2 of the thesis over everything that ever happened in a run.</summary>
-internal sealed class SafetyChecker(IReadOnlyList<TestMember> members, Configuration founders)
+internal sealed class SafetyChecker(IReadOnlyList<TestMember> members, Configuration initialMembers)
 {
-    private readonly SortedDictionary<long, Configuration> _configurations = new() { [0] = founders };
+    private readonly SortedDictionary<long, Configuration> _configurations = new() { [0] = initialMembers };
 
     private readonly Dictionary<long, NodeId> _leaders = [];
     private readonly Dictionary<long, (long FirstIndex, long Term, uint Crc)> _committed = [];
@@ -87,7 +87,7 @@ internal sealed class SafetyChecker(IReadOnlyList<TestMember> members, Configura
         }
     }
 
-    // The node that committed it counted by the configuration in force in its log: that of the entry, or a later one it already had.
+    // The node that committed it counted by the active configuration in its log: that of the entry, or a later one it already had.
     private bool MayCommit(long index, TestMember member, NodeId[] holders)
     {
         Configuration atEntry = _configurations.Last(known => known.Key <= index).Value;

@@ -201,13 +201,13 @@ public sealed class AgreementTests
 
     // Catalogue 12: a non-member is ignored, whatever it says.
     [Fact]
-    public void Stranger_HighTerm_ChangesNothing()
+    public void NonMember_HighTerm_ChangesNothing()
     {
         var cluster = new InMemoryCluster(3, seed: 18);
         TestMember leader = cluster.WaitForLeader();
 
         leader.Raft!.Step(new AppendEntriesResponse(new NodeId(9), leader.Id, 99, false, 0, 0, EntryId.Zero));
-        cluster.Pump(leader);
+        cluster.Drain(leader);
 
         Assert.Equal(RaftRole.Leader, leader.Raft.Role);
         Assert.Equal(1, leader.Raft.DroppedMessages);

@@ -101,17 +101,17 @@ public sealed class DurabilityTrackerTests
     }
 
     [Fact]
-    public void SilentSince_SeveralOutstanding_CountsFromTheLastCompletion()
+    public void StalledSince_SeveralOutstanding_CountsFromTheLastCompletion()
     {
         var tracker = new DurabilityTracker(0);
-        Assert.Equal(-1, tracker.SilentSinceMs);
+        Assert.Equal(-1, tracker.StalledSinceMs);
         PersistToken first = tracker.Requested(1, withHardState: false, nowMs: 10);
         tracker.Requested(2, withHardState: false, nowMs: 20);
-        Assert.Equal(10, tracker.SilentSinceMs);
+        Assert.Equal(10, tracker.StalledSinceMs);
 
         tracker.Persisted(first, nowMs: 35);
 
-        Assert.Equal(35, tracker.SilentSinceMs);
+        Assert.Equal(35, tracker.StalledSinceMs);
     }
 
     // Compared with a disk that remembers every entry: whatever the tracker calls durable must be on it, with the right term.

@@ -97,7 +97,7 @@ public sealed class EntryBatchTests
     [InlineData(40, 99)] // payload past the end
     [InlineData(40, 1)] // payload shorter: bytes follow
     [InlineData(44, 9)] // kind
-    public void TryDecode_NonsenseWithValidChecksum_Refused(int offset, byte value)
+    public void TryDecode_InvalidFieldsWithValidChecksum_Refused(int offset, byte value)
     {
         byte[] bytes = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, ["payload"u8.ToArray()]).Bytes.ToArray();
         bytes[offset] = value;

@@ -38,7 +38,7 @@ public sealed class CheckQuorumTests
     }
 
     [Fact]
-    public void Section6_2_MajorityInContact_StaysInOffice()
+    public void Section6_2_MajorityInContact_StaysLeader()
     {
         Driver node = new Driver(size: 5).Elected();
 

@@ -85,7 +85,7 @@ public sealed class Figure2AllServersTests
     }
 
     [Fact]
-    public void AllServers_AnswersFromEarlierTerms_AreIgnored()
+    public void AllServers_ResponsesFromEarlierTerms_AreIgnored()
     {
         Driver node = new Driver(term: 4).Elected();
         long commitIndex = node.Raft.CommitIndex;

@@ -199,7 +199,7 @@ public sealed class Figure2AppendEntriesTests
     }
 
     [Fact]
-    public void Results_SeveralRequestsInOneRun_ShareOneAnswer()
+    public void Results_SeveralRequestsInOneRun_ShareOneResponse()
     {
         Driver node = new Driver().Following(2, 1);
 

@@ -22,7 +22,7 @@ public sealed class Figure2StateTests
     }
 
     [Fact]
-    public void PersistentState_NewTerm_IsWrittenBeforeTheAnswer()
+    public void PersistentState_NewTerm_IsWrittenBeforeTheResponse()
     {
         var node = new Driver();
 

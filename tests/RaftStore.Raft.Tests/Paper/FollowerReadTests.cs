@@ -11,19 +11,19 @@ public sealed class FollowerReadTests
 {
     private static readonly ReadId Id = new(5);
 
-    private static ReadIndexRequest Question => new(Node(2), Node(1), 1, Id);
+    private static ReadIndexRequest FollowerRequest => new(Node(2), Node(1), 1, Id);
 
     [Fact]
-    public void Question_OfOneOfThreeVoters_IsAnsweredWithoutARound()
+    public void FollowerRequest_OfOneOfThreeVoters_IsAnsweredWithoutARound()
     {
         Driver node = new Driver().Elected();
 
-        Assert.Equal((Id, 1L), (node.StepFor<ReadIndexResponse>(Question).Id, node.Only<ReadIndexResponse>().Index));
+        Assert.Equal((Id, 1L), (node.StepFor<ReadIndexResponse>(FollowerRequest).Id, node.Only<ReadIndexResponse>().Index));
         Assert.Empty(node.Sent.OfType<Heartbeat>());
     }
 
     [Fact]
-    public void Question_NothingCommittedInThisTerm_Waits()
+    public void FollowerRequest_NothingCommittedInThisTerm_Waits()
     {
         Driver node = new Driver(logTerms: [1]).Elected(noOpCommitted: false);
 
@@ -33,12 +33,12 @@ public sealed class FollowerReadTests
     }
 
     [Fact]
-    public void Question_OfOneOfFiveVoters_NeedsARound()
+    public void FollowerRequest_OfOneOfFiveVoters_NeedsARound()
     {
         Driver node = new Driver(size: 5).Elected();
         node.Forget();
 
-        node.Step(Question);
+        node.Step(FollowerRequest);
 
         Assert.Empty(node.Sent.OfType<ReadIndexResponse>());
         Assert.Equal(4, node.Sent.OfType<Heartbeat>().Count());
@@ -46,21 +46,21 @@ public sealed class FollowerReadTests
 
     // Nodes 1, 3 and 4 vote. Node 2 has no part in elections, so what it says about its leader proves nothing.
     [Fact]
-    public void Question_OfALearner_NeedsARound()
+    public void FollowerRequest_OfALearner_NeedsARound()
     {
         Member[] members = [.. ConfigurationOf(4).Members];
         Configuration configuration = new([members[0], members[2], members[3]], outgoing: [], learners: [members[1]], Node(5));
         Driver node = new Driver(size: 4, configuration: configuration).Elected();
         node.Forget();
 
-        node.Step(Question);
+        node.Step(FollowerRequest);
 
         Assert.Empty(node.Sent.OfType<ReadIndexResponse>());
     }
 
     // The leader of term 1 was paused while node 2 voted for another one. Whatever node 2 asked before that vote is no proof for a read after it.
     [Fact]
-    public void Question_OfALaterTerm_EndsTheLeadership()
+    public void FollowerRequest_OfALaterTerm_EndsTheLeadership()
     {
         Driver node = new Driver().Elected();
 

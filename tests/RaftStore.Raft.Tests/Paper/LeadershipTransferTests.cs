@@ -150,7 +150,7 @@ public sealed class LeadershipTransferTests
     }
 
     [Fact]
-    public void Leader_DiskHangs_HandsOverBeforeSteppingDown()
+    public void Leader_DiskHangs_TransfersLeadershipBeforeSteppingDown()
     {
         Driver leader = Steady();
         leader.Propose("x");

@@ -43,7 +43,7 @@ public sealed class LearnerTests
     }
 
     [Fact]
-    public void Section4_2_1_LearnerLeads_HandsOverAfterFirstCommit()
+    public void Section4_2_1_LearnerLeads_TransfersLeadershipAfterFirstCommit()
     {
         var learner = new Driver(id: 4, size: 3);
         learner.Step(Driver.Append(1, 4, 1, EntryId.Zero, 0, MembershipTests.ConfigurationBatch(1, 1, MembershipTests.WithLearner().Raft.Configuration)));

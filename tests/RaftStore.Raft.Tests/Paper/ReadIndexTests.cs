@@ -164,7 +164,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Answers_FromEarlierTermOfThisLeader_ConfirmNothing()
+    public void Responses_FromEarlierTermOfThisLeader_ConfirmNothing()
     {
         Driver node = new Driver(term: 3).Elected();
         node.ReadIndex();
@@ -175,7 +175,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Answer_ToUnknownRound_Dropped()
+    public void Response_ToUnknownRound_Dropped()
     {
         Driver node = new Driver().Elected();
         node.ReadIndex();
@@ -201,7 +201,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Follower_LeaderKnown_AskedAndItsAnswerConfirms()
+    public void Follower_LeaderKnown_AskedAndItsResponseConfirms()
     {
         Driver node = new Driver().Following(2, 1);
 
@@ -214,7 +214,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Follower_AnswerFromNonLeader_ConfirmsNothing()
+    public void Follower_ResponseFromNonLeader_ConfirmsNothing()
     {
         Driver node = new Driver().Following(2, 1);
         ReadId id = node.ReadIndex();
@@ -248,7 +248,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void Follower_AnswerLost_FailsAfterHalfAnElectionTimeout()
+    public void Follower_ResponseLost_FailsAfterHalfAnElectionTimeout()
     {
         Driver node = new Driver().Following(2, 1);
         ReadId id = node.ReadIndex();
@@ -262,7 +262,7 @@ public sealed class ReadIndexTests
 
     // A follower that waits for the index must learn of the commit at once, not with the next heartbeat.
     [Fact]
-    public void RemoteRead_CommitUnknownThere_IsSentWithTheAnswer()
+    public void RemoteRead_CommitUnknownThere_IsSentWithTheResponse()
     {
         Driver node = new Driver(size: 5).Elected();
         node.Propose("a");

@@ -22,7 +22,7 @@ public sealed class JointQuorumTests
                     var tally = new VoteTally(configuration);
                     foreach (NodeId id in Ids((1 << Nodes) - 1))
                     {
-                        tally.Answered(id, Ids(granted).Contains(id));
+                        tally.OnResponse(id, Ids(granted).Contains(id));
                     }
 
                     Assert.Equal(IsMajority(voters, granted) && (outgoing == 0 || IsMajority(outgoing, granted)), tally.IsWon);

@@ -64,7 +64,7 @@ public sealed class MajorityTests
     }
 
     [Fact]
-    public void Tally_AnyOrderOfAnswers_NeedsMoreThanHalf()
+    public void Tally_AnyOrderOfResponses_NeedsMoreThanHalf()
     {
         for (int size = 1; size <= 7; size++)
         {
@@ -75,9 +75,9 @@ public sealed class MajorityTests
                 for (int i = 0; i < size; i++)
                 {
                     bool grants = (granted & (1 << i)) != 0;
-                    tally.Answered(voters[i], grants);
-                    tally.Answered(voters[i], grants);
-                    Assert.True(tally.HasAnswered(voters[i]));
+                    tally.OnResponse(voters[i], grants);
+                    tally.OnResponse(voters[i], grants);
+                    Assert.True(tally.HasResponded(voters[i]));
                 }
 
                 Assert.Equal(2 * System.Numerics.BitOperations.PopCount((uint)granted) > size, tally.IsWon);

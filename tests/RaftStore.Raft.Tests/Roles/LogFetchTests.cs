@@ -56,7 +56,7 @@ public sealed class LogFetchTests
 
     // Defect: the leader kept searching its log for an entry of an older term, and the follower got no more entries. Found by seed 248 of the simulator.
     [Fact]
-    public void Follower_AcknowledgesDuringBacklogRead_GetsFollowingEntries()
+    public void Follower_AcknowledgesDuringLogFetch_GetsFollowingEntries()
     {
         Driver node = LeaderWithItsLogOnDisk(1, 1, 1, 4, 4);
         node.Raft.Step(new AppendEntriesResponse(Node(2), node.Id, node.Raft.Term, false, 5, 0, new EntryId(5, 3)));
@@ -83,7 +83,7 @@ public sealed class LogFetchTests
     }
 
     [Fact]
-    public void Backlog_LateAnswer_ChangesNothing()
+    public void LogFetched_LateResponse_ChangesNothing()
     {
         Driver node = LeaderWithItsLogOnDisk();
         node.Raft.PeerUnreachable(Node(2));

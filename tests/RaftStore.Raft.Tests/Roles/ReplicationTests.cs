@@ -10,7 +10,7 @@ namespace RaftStore.Raft.Tests.Roles;
 public sealed class ReplicationTests
 {
     [Fact]
-    public void Probe_NoAnswer_SendsNothingMore()
+    public void Probe_NoResponse_SendsNothingMore()
     {
         Driver node = new Driver().Elected(noOpCommitted: false);
 
@@ -21,7 +21,7 @@ public sealed class ReplicationTests
     }
 
     [Fact]
-    public void Replicate_NoAnswer_FillsWindow()
+    public void Replicate_NoResponse_FillsWindow()
     {
         Driver node = new Driver(options: With(inflightMessages: 3)).Elected();
 
@@ -181,7 +181,7 @@ public sealed class ReplicationTests
 
     // Silence alone causes no resend: on a slow link everything may still be in flight.
     [Fact]
-    public void Replicate_AnswerOverdue_AsksWithGrowingDelay()
+    public void Replicate_ResponseOverdue_SendsEmptyAppendsWithBackoff()
     {
         Driver node = new Driver().Elected();
         node.Propose("a");
@@ -195,9 +195,9 @@ public sealed class ReplicationTests
             node.Elapse(100);
             node.Acknowledge(3, node.Raft.LastEntry.Index);
             node.Step(new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, 0));
-            foreach (AppendEntries question in node.SentTo<AppendEntries>(2))
+            foreach (AppendEntries emptyAppend in node.SentTo<AppendEntries>(2))
             {
-                Assert.Equal((3L, 0), (question.PrevLog.Index, question.Batches.Length));
+                Assert.Equal((3L, 0), (emptyAppend.PrevLog.Index, emptyAppend.Batches.Length));
                 askedMs.Add(ms + 100);
             }
 
@@ -208,7 +208,7 @@ public sealed class ReplicationTests
     }
 
     [Fact]
-    public void Replicate_QuestionAnswered_ResendsOnlyLostEntries()
+    public void Replicate_EmptyAppendAcknowledged_ResendsOnlyLostEntries()
     {
         foreach (bool hasArrived in new[] { true, false })
         {
@@ -247,8 +247,8 @@ public sealed class ReplicationTests
         node.Forget();
 
         node.Step(new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, 0));
-        AppendEntries question = Assert.Single(node.SentTo<AppendEntries>(2));
-        Assert.Equal((2L, 0), (question.PrevLog.Index, question.Batches.Length));
+        AppendEntries emptyAppend = Assert.Single(node.SentTo<AppendEntries>(2));
+        Assert.Equal((2L, 0), (emptyAppend.PrevLog.Index, emptyAppend.Batches.Length));
         node.Forget();
 
         node.Refuse(2, 2, new EntryId(1, 1));
@@ -262,7 +262,7 @@ public sealed class ReplicationTests
         Driver node = new Driver(logTerms: [1]).Elected(noOpCommitted: false);
         node.Propose("a");
 
-        // The answer to another question about the same index.
+        // The answer to another request about the same index.
         node.Acknowledge(2, 1);
 
         AppendEntries next = Assert.Single(node.SentTo<AppendEntries>(2));

@@ -66,7 +66,7 @@ public sealed class SnapshotSendingTests
 
     // Otherwise the leader would ask about an entry before the snapshot for ever, and never send the next one.
     [Fact]
-    public void Leader_FollowerReportsTheSnapshotAsAppliedAtOnce_GoesOnAfterIt()
+    public void Leader_FollowerReportsTheSnapshotAsAppliedAtOnce_ContinuesAfterIt()
     {
         RaftOptions options = new() { Id = Node(1), Seed = 1, CatchUpBytes = 10_000, MaxInflightBytes = 4_000, MaxAppendBytes = 2_000 };
         Driver node = new Driver(options: options).Elected(noOpCommitted: false);
@@ -124,7 +124,7 @@ public sealed class SnapshotSendingTests
     }
 
     [Fact]
-    public void Leader_SnapshotAnswerLost_LearnsFromAppliedIndex()
+    public void Leader_SnapshotResponseLost_LearnsFromAppliedIndex()
     {
         Driver node = LeaderWithoutOldEntries();
         node.Refuse(2, node.Raft.LastEntry.Index, EntryId.Zero);

@@ -133,7 +133,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void InstallSnapshot_NoLeaderKnown_SendsNoAnswer()
+    public void InstallSnapshot_NoLeaderKnown_SendsNoResponse()
     {
         var node = new Driver(term: 4);
 

@@ -1,6 +1,6 @@
 namespace RaftStore.Storage.Tests;
 
-/// <summary>A file of a <see cref="CrashingFileSystem"/>: what programs see, and what is on the platter.</summary>
+/// <summary>A file of a <see cref="CrashingFileSystem"/>: what programs see, and what is durable.</summary>
 internal sealed class CrashingFile
 {
     private readonly SortedSet<int> _unsynced = [];

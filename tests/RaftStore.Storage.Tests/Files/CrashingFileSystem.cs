@@ -3,10 +3,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>A disk in memory, in two versions: what programs see, and what is on the platter. Syncing a file brings its data to the platter; syncing a
-/// directory brings its names. At a crash, a random draw decides for each unsynced sector and name whether it survives. Any operation can be made to fail,
-/// or to be the last before a crash. Data that a failed file sync did not write can still be read but is never written later, as on Linux. After a failed
-/// directory sync the file system must be mounted again, and then has what is on the platter.</summary>
+/// <summary>A disk in memory, in two versions: what programs see, and what is durable. Syncing a file makes its data durable; syncing a directory brings its
+/// names. At a crash, a random draw decides for each unsynced sector and name whether it survives. Any operation can be made to fail, or to be the last before
+/// a crash. Data that a failed file sync did not write can still be read but is never written later, as on Linux. After a failed directory sync the file system
+/// must be mounted again, and then has what is durable.</summary>
 internal sealed class CrashingFileSystem : IFileSystem
 {
     public const int SectorBytes = 512;
@@ -107,7 +107,7 @@ internal sealed class CrashingFileSystem : IFileSystem
         }
     }
 
-    /// <summary>The system needs memory, and drops pages that it considers written: programs then see the platter's contents.</summary>
+    /// <summary>The system needs memory, and drops pages that it considers written: programs then see the durable contents.</summary>
     public void DropCaches()
     {
         foreach (CrashingFile file in _names.Values)
@@ -116,7 +116,7 @@ internal sealed class CrashingFileSystem : IFileSystem
         }
     }
 
-    /// <summary>Puts a file on the platter.</summary>
+    /// <summary>Creates a durable file.</summary>
     public void SetContent(string path, byte[] content)
     {
         CrashingFile file = new();
@@ -133,7 +133,7 @@ internal sealed class CrashingFileSystem : IFileSystem
         _durableNames.Remove(path);
     }
 
-    /// <summary>Copies what programs see to a new disk, all of it on the platter.</summary>
+    /// <summary>Copies what programs see to a new disk, all of it durable.</summary>
     public CrashingFileSystem Clone()
     {
         CrashingFileSystem copy = new();

@@ -94,7 +94,7 @@ public sealed class SyncFailureTests : IDisposable
         return output;
     }
 
-    /// <summary>Everything written; of that, only the part known to be durable is on the platter.</summary>
+    /// <summary>Everything written; of that, only the part known to be durable survives a power failure.</summary>
     private CrashingFileSystem AsLinuxLeavesIt()
     {
         CrashingFileSystem disk = new();

@@ -91,8 +91,8 @@ public sealed class FileFuzzTests
     [Fact]
     public void Identities_AnyBytes_AreReadOrRefused()
     {
-        Configuration founders = new([new Member(new NodeId(1), "n1", "h1:1", ""), new Member(new NodeId(2), "n2", "h2:2", "")]);
-        byte[] sample = IdentityFile.Encode(new NodeIdentity(new ClusterId(5), new NodeId(1), "n1", BootstrapPhase.Formed, founders));
+        Configuration initialMembers = new([new Member(new NodeId(1), "n1", "h1:1", ""), new Member(new NodeId(2), "n2", "h2:2", "")]);
+        byte[] sample = IdentityFile.Encode(new NodeIdentity(new ClusterId(5), new NodeId(1), "n1", BootstrapPhase.Formed, initialMembers));
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             24,
             [sample],

@@ -98,7 +98,7 @@ public sealed class SnapshotStoreTests
     }
 
     [Fact]
-    public void Distrust_Newest_PreviousBecomesLatest()
+    public void MarkDamaged_Newest_PreviousBecomesLatest()
     {
         CrashingFileSystem disk = new();
         SnapshotStore store = SnapshotStore.Open(disk, Directory, Cluster);
@@ -117,7 +117,7 @@ public sealed class SnapshotStoreTests
     }
 
     [Fact]
-    public void Distrust_RetakenAtSameEntry_IsReplaced()
+    public void MarkDamaged_RetakenAtSameEntry_IsReplaced()
     {
         SnapshotStore store = SnapshotStore.Open(new CrashingFileSystem(), Directory, Cluster);
         SnapshotFile damaged = Write(store, Metadata(9), Content(200));

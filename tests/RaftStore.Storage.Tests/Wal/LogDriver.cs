@@ -28,7 +28,7 @@ internal sealed class LogDriver
 
     public RecoveredLog? Recovered { get; private set; }
 
-    /// <summary>Opens the log in any state. It also compares the result of reading only the log's end before, and of handing out the committed part while
+    /// <summary>Opens the log in any state. It also compares the result of reading only the log's end before, and of delivering the committed part while
     /// reading.</summary>
     public static WriteAheadLog Open(IFileSystem disk, out RecoveredLog recovered, EntryId snapshot = default, WalOptions? options = null)
     {

@@ -153,8 +153,8 @@ public sealed class LogForgeryTests
     {
         Func<RecordHeader, RecordHeader>[] changes =
         [
-            header => header with { Place = header.Place with { Segment = 7 } },
-            header => header with { Place = header.Place with { OffsetBytes = header.Place.OffsetBytes + 8 } },
+            header => header with { Position = header.Position with { Segment = 7 } },
+            header => header with { Position = header.Position with { OffsetBytes = header.Position.OffsetBytes + 8 } },
             header => header with { Chain = header.Chain + 1 },
             header => header with { Epoch = header.Epoch - 1 },
         ];

@@ -138,7 +138,7 @@ public sealed class LogWriterTests
         Assert.Equal(0, writer.LogBytes);
     }
 
-    // Otherwise the pump would take another snapshot of the same entries.
+    // Otherwise the event loop would take another snapshot of the same entries.
     [Fact]
     public void Purge_WaitingForWrite_PurgedBytesDoNotCount()
     {

@@ -6,14 +6,14 @@ public sealed class RecoveryTableTests
 {
     [Fact]
     public void Rules_AllFindings_HaveOneRowEachInOrder()
-        => Assert.Equal(Enum.GetValues<FoundAtPlace>(), RecoveryTable.Rules.Select(rule => rule.Found));
+        => Assert.Equal(Enum.GetValues<RecordFinding>(), RecoveryTable.Rules.Select(rule => rule.Found));
 
     [Fact]
     public void Rules_BelowDurableEnd_AcceptOrRefuse()
         => Assert.All(RecoveryTable.Rules, rule => Assert.True(
-            rule.Found == FoundAtPlace.Record
+            rule.Found == RecordFinding.Record
                 ? rule.BelowDurableEnd == RecoveryVerdict.Accept
-                : rule.BelowDurableEnd is RecoveryVerdict.Corrupt or RecoveryVerdict.NotUnderstood));
+                : rule.BelowDurableEnd is RecoveryVerdict.Corrupt or RecoveryVerdict.Unsupported));
 
     [Fact]
     public void Rules_AtOrAfterDurableEnd_NeverReportCrashAsCorruption()

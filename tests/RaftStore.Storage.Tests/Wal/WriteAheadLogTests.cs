@@ -67,7 +67,7 @@ public sealed class WriteAheadLogTests
 
     // Regression: a start kept the snapshot's state and every later batch in memory, so a node that had filled two thirds of its memory could not restart.
     [Fact]
-    public void Open_CommittedEntries_AreHandedOutWhileReading()
+    public void Open_CommittedEntries_AreDeliveredWhileReading()
     {
         LogDriver driver = new LogDriver().Start();
         driver.Write(Term1);
@@ -87,7 +87,7 @@ public sealed class WriteAheadLogTests
         Assert.Equal("[299..299]/1 [300..300]/1", LogDriver.Describe(rest.Batches));
         Assert.Equal((new EntryId(298, 1), 298), (rest.Base, rest.CommitIndex));
 
-        // Before each segment, nearly all earlier entries had been handed out.
+        // Before each segment, nearly all earlier entries had been delivered.
         Assert.True(begun.Count >= 5);
         Assert.All(begun, segment => Assert.InRange(segment.Committed, (segment.Segment - 1) * 55, (segment.Segment - 1) * 62));
     }

@@ -2,14 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>The keys that operations of a transaction change. In a plain transaction, no key is put twice, or put and deleted. Two deletes may
-/// overlap, and so may the two branches of a transaction, because only one of them is carried out.</summary>
+/// <summary>The keys that operations of a transaction change. In a plain transaction, no key is put twice, or put and deleted. Two deletes may overlap, and so
+/// may the two branches of a transaction, because only one of them is executed.</summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {
     private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = new(expectedPuts);
     private readonly List<(KeyRange Range, Branch Branch)> _deletes = [];
 
-    /// <summary>Returns what is wrong, or null. O(n log n), unless many operations name the same key.</summary>
+    /// <summary>Returns the error, or null. O(n log n), unless many operations name the same key.</summary>
     internal static string? Check(TransactionPlan plan)
     {
         ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
@@ -113,7 +113,7 @@ internal sealed class ChangedKeys(int expectedPuts)
 
         private int Depth { get; } = (parent?.Depth ?? 0) + 1;
 
-        /// <summary>True if at most one of the two is carried out.</summary>
+        /// <summary>True if at most one of the two is executed.</summary>
         internal bool Excludes(Branch other)
         {
             for (Branch own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))

@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>Comparisons, and two lists of operations: one is carried out if all comparisons hold, the other if not. Everything happens in one revision, or
-/// nothing does.</summary>
+/// <summary>Comparisons, and two lists of operations: one is executed if all comparisons hold, the other if not. Everything happens in one revision, or nothing
+/// does.</summary>
 /// <remarks>Layout of the command, of kind 7:
 /// <code>
 ///  0  kind 7, format 1, 0, 0
@@ -15,8 +15,8 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// </code>
 /// </remarks>
 /// <param name="compares">All of them, including those of nested transactions, see the state before the transaction.</param>
-/// <param name="success">Carried out if all comparisons hold, or if there are none.</param>
-/// <param name="failure">Carried out if one does not hold.</param>
+/// <param name="success">Executed if all comparisons hold, or if there are none.</param>
+/// <param name="failure">Executed if one does not hold.</param>
 public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand
 {
     /// <summary>The most comparisons, and the most operations in each branch. As in etcd, a nested transaction may have what its parent leaves.</summary>
@@ -37,9 +37,9 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>True if no branch can change anything. Then the transaction can be answered by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
-    /// <summary>Checks that it is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. Our own API takes no others, nor did
-    /// the rules before version 4.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <summary>Checks that it is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API accepts only
+    /// plain transactions, as did the rules before version 4.</summary>
+    /// <returns>The error, or null.</returns>
     public string? Check() => TransactionPlan.Read(Encode(), out TransactionPlan plan) ?? plan.CheckPlain();
 
     /// <inheritdoc/>

@@ -6,7 +6,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>Carries out a <see cref="KvTransaction"/>.</summary>
+/// <summary>Executes a <see cref="KvTransaction"/>.</summary>
 internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 {
     private const int MaxBorrowedBytes = 64 << 10;
@@ -44,7 +44,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
             return entry.Unchanged(KvStatus.RangeTooLarge);
         }
 
-        entry.ContinueWith(CheckAndCarryOut(_plan, entry));
+        entry.ContinueWith(CheckAndExecute(_plan, entry));
         return entry.Result;
     }
 
@@ -64,11 +64,11 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         return result;
     }
 
-    private static IEnumerator CheckAndCarryOut(TransactionPlan plan, AppliedEntry entry)
+    private static IEnumerator CheckAndExecute(TransactionPlan plan, AppliedEntry entry)
     {
         KvState state = entry.State;
         TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionLimits(state.CompactedRevision, state.Revision), state);
-        ChosenBranch chosen = new(plan);
+        TransactionBranch chosen = new(plan);
         foreach (object? pause in cost.Check(plan, chosen))
         {
             state.Steps++;
@@ -84,20 +84,20 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
         (entry.HasCheckedQuota, entry.Inline) = (true, cost.Inline);
         state.SortEvents();
-        entry.ContinueWith(CarryOut(chosen, entry));
+        entry.ContinueWith(Execute(chosen, entry));
         yield return null;
     }
 
-    private static IEnumerator CarryOut(ChosenBranch branch, AppliedEntry entry)
+    private static IEnumerator Execute(TransactionBranch branch, AppliedEntry entry)
     {
         List<KvResult> parts = new(branch.Operations.Length);
         for (int i = 0; i < branch.Operations.Length; i++)
         {
-            (ReadOnlyMemory<byte> command, ChosenBranch? nested) = branch.Operations[i];
+            (ReadOnlyMemory<byte> command, TransactionBranch? nested) = branch.Operations[i];
             entry.LikelyLeaf = branch.LikelyLeaves?[i];
             if (nested is not null)
             {
-                entry.ContinueWith(CarryOut(nested, entry));
+                entry.ContinueWith(Execute(nested, entry));
                 yield return null;
                 parts.Add(entry.Result);
                 continue;
@@ -107,7 +107,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
             KvInvariant.Check(part.Status == KvStatus.Done, "an operation was refused in the middle of a transaction");
             parts.Add(part);
 
-            // A range delete leaves its work to this pause.
+            // A range delete does its work at this yield.
             yield return null;
         }
 

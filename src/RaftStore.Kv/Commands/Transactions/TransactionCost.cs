@@ -10,7 +10,7 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// changes.</summary>
 /// <param name="store">The keys.</param>
 /// <param name="asOf">The state before the transaction.</param>
-/// <param name="limits">The limits in force.</param>
+/// <param name="limits">The active limits.</param>
 /// <param name="readable">The revisions that can be read.</param>
 /// <param name="state">The state that it changes; null for a transaction that only reads, outside the log.</param>
 internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionLimits readable, KvState? state = null)
@@ -55,9 +55,10 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     /// <summary>Does the work while it is enumerated, with pauses.</summary>
     /// <param name="chosen">A new branch of the plan.</param>
-    internal IEnumerable Check(TransactionPlan plan, ChosenBranch chosen)
+    internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
-        if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.MaxRangeKeys || plan.Total > Math.Max(HardLimits.MaxPlainOperations, limits.MaxRangeKeys)))
+        if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.MaxRangeKeys
+            || plan.Total > Math.Max(HardLimits.MaxPlainOperations, limits.MaxRangeKeys)))
         {
             Status = KvStatus.RangeTooLarge;
             yield break;
@@ -83,9 +84,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     /// <summary>True if an operation changes a key whose old version a later put needs. Puts are checked against the state before the transaction.</summary>
     /// <param name="needed">The keys of such puts after this branch. It gets those of the branch.</param>
-    private bool ChangesNeededKey(ChosenBranch branch, SortedSet<byte[]> needed)
+    private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
-        foreach ((ReadOnlyMemory<byte> command, ChosenBranch? nested) in Enumerable.Reverse(branch.Operations))
+        foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
         {
             bool isPut = CommandLayout.TryRead(command.Span, out PutCommand put);
             if (nested is not null ? ChangesNeededKey(nested, needed)
@@ -121,7 +122,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             : KvStatus.Done;
     }
 
-    private KvStatus Add(ChosenBranch branch)
+    private KvStatus Add(TransactionBranch branch)
     {
         _resultBytes += branch.SeenBytes;
         if (state is not null)
@@ -131,7 +132,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
         for (int i = 0; i < branch.Operations.Length; i++)
         {
-            (ReadOnlyMemory<byte> command, ChosenBranch? nested) = branch.Operations[i];
+            (ReadOnlyMemory<byte> command, TransactionBranch? nested) = branch.Operations[i];
             _resultBytes += ++_operations > HardLimits.MaxPlainOperations ? KvResult.HeaderBytes : 0;
             KvStatus status = nested is not null ? Add(nested) : Add(command.Span, branch.LikelyLeaves?[i]);
             if (status != KvStatus.Done)
@@ -186,7 +187,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             return status;
         }
 
-        // Several puts may share a lease, which must have room for all their keys.
+        // Several puts may share a lease, whose key limit must allow all of them.
         long id = put.Lease.Number;
         _leased.Add(id);
         return changed.Leases.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.MaxKeys ? KvStatus.LeaseFull : KvStatus.Done;

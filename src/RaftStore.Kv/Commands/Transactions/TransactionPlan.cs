@@ -19,7 +19,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     /// <summary>True if a branch can make the store larger.</summary>
     internal bool MayGrow => Operations.Any(operation => operation.Nested?.MayGrow ?? KvCommand.MayGrow(operation.Command.Span));
 
-    /// <summary>Whether somebody may ask for it: for every comparison and every operation, of both branches.</summary>
+    /// <summary>Whether the caller has the permissions for every comparison and operation, in both branches.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState? state) =>
         Compares.All(compare => compare.Range is { } range ? permissions.MayRead(range) : permissions.MayRead(compare.Key.Span))
         && Operations.All(operation => operation.Nested?.IsAllowed(permissions, state)
@@ -43,7 +43,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         ? FormattableString.Invariant($"a transaction may have {HardLimits.MaxPlainOperations} comparisons and operations in all") : ChangedKeys.Check(this);
 
     /// <summary>Decodes a whole transaction.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <returns>The error, or null.</returns>
     internal static string? Read(ReadOnlyMemory<byte> command, out TransactionPlan plan) => Read(command, KvTransaction.MaxOperations, out plan);
 
     private static string? Read(ReadOnlyMemory<byte> command, int depthBudget, out TransactionPlan plan)

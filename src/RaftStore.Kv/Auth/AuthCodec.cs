@@ -7,12 +7,12 @@ namespace RaftStore.Kv.Auth;
 
 /// <summary>Writes and reads the parts of a record: numbers have eight bytes, and texts and keys begin with their length. Once something cannot be read,
 /// everything after it is empty and <see cref="IsAtEnd"/> stays false.</summary>
-internal ref struct AuthBytes(ReadOnlySpan<byte> source)
+internal ref struct AuthCodec(ReadOnlySpan<byte> source)
 {
     private ReadOnlySpan<byte> _rest = source;
     private bool _isBroken;
 
-    /// <summary>True if everything was read, and nothing was wrong.</summary>
+    /// <summary>True if everything was read, without an error.</summary>
     internal readonly bool IsAtEnd => _rest.IsEmpty && !_isBroken;
 
     internal static void Write(IBufferWriter<byte> target, long number)

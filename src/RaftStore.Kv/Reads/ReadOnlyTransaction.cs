@@ -4,15 +4,15 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Reads;
 
-/// <summary>Carries out a transaction that only reads, without an entry in the log.</summary>
-internal static class TransactionReading
+/// <summary>Executes a transaction that only reads, without an entry in the log.</summary>
+internal static class ReadOnlyTransaction
 {
     /// <summary>Reads at the view's revision.</summary>
     internal static KvResult Read(TransactionPlan plan, VersionStore store, KvView view)
     {
         ChangeId asOf = ChangeId.EndOf(view.Revision);
         TransactionCost cost = new(store, asOf, view.Limits, new RevisionLimits(view.CompactedRevision, view.Revision));
-        ChosenBranch chosen = new(plan);
+        TransactionBranch chosen = new(plan);
         foreach (object? _ in cost.Check(plan, chosen))
         {
         }
@@ -25,7 +25,7 @@ internal static class TransactionReading
         InlineBudget budget = cost.Inline;
         return Read(chosen);
 
-        KvResult Read(ChosenBranch branch) => branch.Result(view.Revision, Array.ConvertAll(branch.Operations, operation =>
+        KvResult Read(TransactionBranch branch) => branch.Result(view.Revision, Array.ConvertAll(branch.Operations, operation =>
         {
             if (operation.Nested is { } nested)
             {

@@ -4,8 +4,8 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>The branch of a transaction that is carried out. All comparisons, including those of nested transactions, see the state before it.</summary>
-internal sealed class ChosenBranch(TransactionPlan plan)
+/// <summary>The branch of a transaction that is executed. All comparisons, including those of nested transactions, see the state before it.</summary>
+internal sealed class TransactionBranch(TransactionPlan plan)
 {
     private const int MinPrefetched = 8;
 
@@ -18,8 +18,8 @@ internal sealed class ChosenBranch(TransactionPlan plan)
     /// <summary>What that item takes in a result, in bytes.</summary>
     internal long SeenBytes { get; private set; }
 
-    /// <summary>The commands to carry out, each with the branch if it is a nested transaction.</summary>
-    internal (ReadOnlyMemory<byte> Command, ChosenBranch? Nested)[] Operations { get; private set; } = [];
+    /// <summary>The commands to execute, each with the branch if it is a nested transaction.</summary>
+    internal (ReadOnlyMemory<byte> Command, TransactionBranch? Nested)[] Operations { get; private set; } = [];
 
     /// <summary>After <see cref="Prefetch"/>: for each operation, the leaf of its key if it is a put. Null for a short branch.</summary>
     internal IndexNode[]? LikelyLeaves { get; private set; }
@@ -55,8 +55,8 @@ internal sealed class ChosenBranch(TransactionPlan plan)
         }
 
         Operations = Array.ConvertAll(FailedCompare < 0 ? plan.Success : plan.Failure,
-            operation => (operation.Command, operation.Nested is { } nested ? new ChosenBranch(nested) : null));
-        foreach ((_, ChosenBranch? nested) in Array.FindAll(Operations, operation => operation.Nested is not null))
+            operation => (operation.Command, operation.Nested is { } nested ? new TransactionBranch(nested) : null));
+        foreach ((_, TransactionBranch? nested) in Array.FindAll(Operations, operation => operation.Nested is not null))
         {
             foreach (object? pause in nested!.Choose(store, asOf, maxSeenBytes))
             {
