@@ -1,5 +1,3 @@
-using RaftStore.Storage.Wal;
-
 namespace RaftStore.Storage.Tests;
 
 /// <summary>The contents of files when their formats were released, in hexadecimal digits. Every later version must open them.</summary>

@@ -27,7 +27,7 @@ internal abstract class CommandKind
     /// <inheritdoc cref="ICommand{TSelf}.Layer"/>
     internal abstract int Layer { get; }
 
-    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>; see <see cref="ICommand<see cref="TSelf"/>.IsAllowed"/>.</summary>
+    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>; see <see cref="ICommand{TSelf}.IsAllowed"/>.</summary>
     internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state);
 
     /// <summary>Validates a command. Returns the error, or null.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Raft.Log;
-
 namespace RaftStore.Raft.Replication;
 
 /// <summary>What a leader knows about one follower, and how it sends to it.</summary>
