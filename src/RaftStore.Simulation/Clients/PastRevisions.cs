@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;

@@ -137,7 +137,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
         Require.That(onDisk >= durable.Term,
-            $"{machine.Id} considers {durable} durable, but its disk holds {(onPlatter < 0 ? "nothing" : $"term {onDisk}")}");
+            $"{machine.Id} considers {durable} durable, but its disk holds {(onDisk < 0 ? "nothing" : $"term {onDisk}")}");
         if (durable == core.LastEntry)
         {
             seen.IsTruncatedWhileWriting = false;
