@@ -4,6 +4,7 @@ using System.Text;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 using RaftStore.Raft;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Invariants;
@@ -109,7 +110,7 @@ internal static class SnapshotCorruptor
             offset += SnapshotFormat.TableHeaderBytes;
             for (; records > 0; records--)
             {
-                offset += SnapshotFormat.RecordHeaderBytes + BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset));
+                offset += TableView.RecordHeaderBytes + BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset));
             }
         }
 
