@@ -192,5 +192,6 @@ internal sealed class Shrinker(string key, CheckOptions options)
             + $"fits: {string.Join("; or ", end.Next.Take(4).Select(Describe))}.";
     }
 
-    private string Describe(KeyEvent entry) => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)} ({OperationFormatter.Result(entry.Source, key)})";
+    private string Describe(KeyEvent entry)
+        => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)} ({OperationFormatter.Result(entry.Source, key)})";
 }

@@ -41,7 +41,8 @@ public sealed class ReportTests : IDisposable
         string unmet = CoveragePoints.Expected[3];
         Dictionary<string, long> met = CoveragePoints.Expected.Where(situation => situation != unmet).ToDictionary(situation => situation, _ => 1L);
 
-        int code = SeedBatch.Run(1, CoveragePoints.MinSeeds, _output, _progress, "", seed => Made(seed, null) with { CoverageHits = met }, CancellationToken.None);
+        int code = SeedBatch.Run(1, CoveragePoints.MinSeeds, _output, _progress, "", seed => Made(seed, null) with { CoverageHits = met },
+            CancellationToken.None);
 
         Assert.Equal(6, code);
         Assert.Equal(["never occurred, although a fault exists to cause it: " + unmet],

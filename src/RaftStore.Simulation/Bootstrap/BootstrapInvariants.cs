@@ -22,7 +22,8 @@ internal sealed class BootstrapInvariants(World world)
     public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Moment(node.Incarnation, world.Events.NowUs);
 
     /// <summary>Called when another machine asked a searching machine, which then knows the other one.</summary>
-    public void Asked(string caller, int callerIncarnation, BootstrappingNode asked) => _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
+    public void Asked(string caller, int callerIncarnation, BootstrappingNode asked)
+        => _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
 
     /// <summary>Called when the disk of a machine is empty again.</summary>
     public void Wiped(BootstrappingNode node) => _durable.Remove(node.Name);

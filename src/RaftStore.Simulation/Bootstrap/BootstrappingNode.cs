@@ -164,7 +164,8 @@ internal sealed class BootstrappingNode
         _course = new BootstrapState(self, _search, identity, given: null);
         _responder = new BootstrapResponder(new PeerIdentity(ClusterId.None, NodeId.None, Name, url, Machine.Address), _course);
         _world.Trace.Print(
-            $"{Name} starts, and has {(identity is null ? "an empty disk" : $"on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}")}");
+            $"{Name} starts, and has "
+                + $"{(identity is null ? "an empty disk" : $"on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}")}");
         if (_course.InitialMembers is not null)
         {
             _world.Coverage.Hit("founder resumed its founding", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
@@ -290,7 +291,7 @@ internal sealed class BootstrappingNode
         _directory = null;
         Machine.Disk.CutPowerAfter(-1);
         Joins = true;
-        _bootstrap.Membership.Join(Machine, promotesItself: true, NodeId.None, DrawMember);
+        _bootstrap.Membership.Join(Machine, autoPromote: true, NodeId.None, DrawMember);
     }
 
     // A node that the search knows, and that now answers clients.

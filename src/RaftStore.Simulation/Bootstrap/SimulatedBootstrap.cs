@@ -193,7 +193,8 @@ internal sealed class SimulatedBootstrap
     {
         IsBootstrapped = true;
         _world.Trace.Print(
-            $"cluster {identity.Cluster} is founded by {string.Join(", ", identity.InitialMembers.Voters.Select(member => member.Name))}, out of {_nodes.Count} "
+            $"cluster {identity.Cluster} is bootstrapped by {string.Join(", ", identity.InitialMembers.Voters.Select(member => member.Name))}, out of "
+                + $"{_nodes.Count} "
             + $"machines");
         _world.Found(identity.InitialMembers, identity.Cluster);
         foreach (Member member in identity.InitialMembers.Voters)

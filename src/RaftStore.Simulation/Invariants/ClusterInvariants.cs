@@ -220,7 +220,8 @@ internal sealed class ClusterInvariants
 
         if (now.Damaged is not null && now.Damaged != before.Damaged)
         {
-            Require.That(machine.IsDamaged, $"{machine.Id} finds snapshot {now.Damaged.LastIncluded} damaged, although nothing damaged it: {now.Damaged.Reason}");
+            Require.That(machine.IsDamaged,
+                $"{machine.Id} finds snapshot {now.Damaged.LastIncluded} damaged, although nothing damaged it: {now.Damaged.Reason}");
             Coverage.Hit("snapshot rotted in use and is replaced");
         }
 

@@ -328,7 +328,8 @@ internal sealed class ConfigurationInvariants
     {
         _invariants.Coverage.Hit("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
         _invariants.Coverage.Hit("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
-        _invariants.Coverage.Hit("leader removed itself", before.Role == RaftRole.Leader && now.Role != RaftRole.Leader && now.Configuration.WasRemoved(id) ? 1 : 0);
+        _invariants.Coverage.Hit("leader removed itself",
+            before.Role == RaftRole.Leader && now.Role != RaftRole.Leader && now.Configuration.WasRemoved(id) ? 1 : 0);
         if (now.Index < before.Index)
         {
             _world.Trace.Print($"{id} drops the members of entry {before.Index} and returns to those of entry {now.Index}");

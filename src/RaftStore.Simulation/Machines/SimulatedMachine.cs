@@ -261,7 +261,8 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         _directory = DataDirectory.Open(Disk, DataPath);
         NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
-        WalOptions wal = new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
+        WalOptions wal =
+            new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
         RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => ApplyDelay.NowUs);
         _wal = recovered.Log;
         _world.OnRecovered(Id, recovered);

@@ -23,18 +23,19 @@ internal sealed class JoiningNode
     private readonly ClusterInvariants _invariants;
     private readonly SimulatedMachine _machine;
     private readonly RandomStream _random;
-    private readonly bool _promotesItself;
+    private readonly bool _autoPromote;
     private readonly Func<RandomStream, SimulatedMachine?> _drawAsked;
     private NodeId _replaces;
 
-    public JoiningNode(World world, MembershipWorkload membership, ClusterInvariants invariants, SimulatedMachine machine, bool promotesItself, NodeId replaces, Func<RandomStream, SimulatedMachine?> drawAsked)
+    public JoiningNode(World world, MembershipWorkload membership, ClusterInvariants invariants, SimulatedMachine machine, bool autoPromote, NodeId replaces,
+        Func<RandomStream, SimulatedMachine?> drawAsked)
     {
         _world = world;
         _membership = membership;
         _invariants = invariants;
         _machine = machine;
         _random = new RandomStream(world.Seed, $"joiner {machine.Number}");
-        _promotesItself = promotesItself;
+        _autoPromote = autoPromote;
         _drawAsked = drawAsked;
         _replaces = replaces;
     }
@@ -65,14 +66,15 @@ internal sealed class JoiningNode
         // A node that asks again, or that an operator has already added, gets the existing member.
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
             ? new UpdateMember(present.Id, _machine.Address, null, instance)
-            : new AddLearner(_machine.Name, _machine.Address, string.Empty, _promotesItself, _replaces, instance);
+            : new AddLearner(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance);
         _membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome => Answered(change, outcome)));
     }
 
     private void Answered(MembershipChange change, AdminOutcome outcome)
     {
         _invariants.Told(change, outcome);
-        _world.Trace.Print($"{_machine.Name} asks to join: {IdentifierFormatter.Of(outcome.Result)}{(outcome.Member.IsNone ? "" : $", member {outcome.Member}")}");
+        _world.Trace.Print(
+            $"{_machine.Name} asks to join: {IdentifierFormatter.Of(outcome.Result)}{(outcome.Member.IsNone ? "" : $", member {outcome.Member}")}");
         switch (outcome.Result)
         {
             case AdminResult.NameOrAddressTaken when IsLost(outcome.Member):

@@ -65,9 +65,9 @@ internal sealed class MembershipWorkload
     public void Run(AdminOperation operation) => _operations.Add(operation);
 
     /// <summary>A machine with an empty disk asks to join, through one machine at a time: the drawn ones, or any that is running.</summary>
-    public void Join(SimulatedMachine machine, bool promotesItself, NodeId replaces, Func<RandomStream, SimulatedMachine?>? drawAsked = null)
+    public void Join(SimulatedMachine machine, bool autoPromote, NodeId replaces, Func<RandomStream, SimulatedMachine?>? drawAsked = null)
     {
-        JoiningNode joiner = new(_world, this, _invariants, machine, promotesItself, replaces, drawAsked ?? _world.DrawRunning);
+        JoiningNode joiner = new(_world, this, _invariants, machine, autoPromote, replaces, drawAsked ?? _world.DrawRunning);
         _joiners.Add(joiner);
         joiner.Begin();
     }
@@ -165,7 +165,7 @@ internal sealed class MembershipWorkload
         }
 
         SimulatedMachine machine = _world.AddMachine(lost.Name, lost.Address);
-        Join(machine, promotesItself: true, NodeId.None);
+        Join(machine, autoPromote: true, NodeId.None);
     }
 
     // Checks how initial members treat a node with an empty disk, by running the product's bootstrap protocol without a network.

@@ -57,7 +57,7 @@ internal sealed class Operator
         if (members.Members.Length < MaxMembers && _world.Machines.Count < MaxMachines)
         {
             NodeId replaces = _random.OneIn(3) ? members.VoterIds[_random.Below(members.VoterIds.Length)] : NodeId.None;
-            _membership.Join(_world.AddMachine(), promotesItself: !_random.OneIn(4), replaces);
+            _membership.Join(_world.AddMachine(), autoPromote: !_random.OneIn(4), replaces);
         }
 
         return false;

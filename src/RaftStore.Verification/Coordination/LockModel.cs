@@ -44,7 +44,8 @@ public static class LockModel
         // A token is the revision of its grant, so this rule needs no clock.
         if (lastWriteRevision >= next.Revision)
         {
-            return new RuleViolation(subject, "wrote after a later grant", Invariant($"it wrote revision {lastWriteRevision}, but {next} got token {next.Revision}"));
+            return new RuleViolation(subject, "wrote after a later grant",
+                Invariant($"it wrote revision {lastWriteRevision}, but {next} got token {next.Revision}"));
         }
 
         long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Exchanges.Last(exchange => exchange.IsDone).SentUs);

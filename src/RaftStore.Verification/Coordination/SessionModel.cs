@@ -28,7 +28,8 @@ public static class SessionModel
                     return new RuleViolation(subject, "gave two answers", Invariant($"for number {sequence}, {Answer(first)}, but {Answer(exchange)}"));
                 case (ExchangeKind.Write, ExchangeOutcome.Done) when exchange.Version != sequence:
                 case (ExchangeKind.Read, ExchangeOutcome.Done) when exchange.Version < responses.Count || exchange.Version > newest:
-                    return new RuleViolation(subject, "did not apply each write once", Invariant($"after write {newest}, {exchange} got version {exchange.Version}"));
+                    return new RuleViolation(subject, "did not apply each write once",
+                        Invariant($"after write {newest}, {exchange} got version {exchange.Version}"));
                 case (ExchangeKind.Write, ExchangeOutcome.Done):
                     responses.TryAdd(sequence, exchange);
                     break;

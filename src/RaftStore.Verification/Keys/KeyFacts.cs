@@ -83,14 +83,16 @@ internal sealed class KeyFacts
         if (!_writers.TryGetValue(value, out KeyEvent? writer))
         {
             Contradict(_refused.TryGetValue(value, out Operation? refused)
-                ? new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}', the value of a write that was answered as not applied", refused, by)
+                ? new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}', the value of a write that was answered as "
+                + $"not applied", refused, by)
                 : new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}', which no write explains", by));
             return;
         }
 
         if (by.Outcome == OperationOutcome.Ok && by.CompletedAt < writer.From)
         {
-            Contradict(new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}' before any client had begun to write it", by, writer.Source));
+            Contradict(new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}' before any client had begun to write it",
+                by, writer.Source));
         }
 
         if (!_firstSeen.TryGetValue(value, out Operation? first) || by.CompletedAt < first.CompletedAt)
@@ -104,7 +106,8 @@ internal sealed class KeyFacts
             if (writer.Floor.Revision >= modRevision)
             {
                 Contradict(new Contradiction(
-                    $"'{OperationFormatter.Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been answered before "
+                    $"'{OperationFormatter.Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been answered "
+                        + $"before "
                     + $"that write began", writer.Floor.By!, writer.Source, by));
             }
         }
@@ -169,7 +172,8 @@ internal sealed class KeyFacts
         if (!_revisions.TryAdd(value, (revision, by)) && _revisions[value].Revision != revision)
         {
             Contradict(new Contradiction(
-                $"the answers say that '{OperationFormatter.Short(value)}' was written to '{OperationFormatter.Short(Key)}' at revision {_revisions[value].Revision} and at revision "
+                $"the answers say that '{OperationFormatter.Short(value)}' was written to '{OperationFormatter.Short(Key)}' at revision "
+                    + $"{_revisions[value].Revision} and at revision "
                 + $"{revision}: it took effect twice, or one answer is wrong", _revisions[value].By, by));
         }
 
@@ -177,7 +181,8 @@ internal sealed class KeyFacts
         {
             string other = _values[revision];
             Contradict(new Contradiction(
-                $"the answers say that revision {revision} of '{OperationFormatter.Short(Key)}' wrote both '{OperationFormatter.Short(other)}' and '{OperationFormatter.Short(value)}'",
+                $"the answers say that revision {revision} of '{OperationFormatter.Short(Key)}' wrote both '{OperationFormatter.Short(other)}' and "
+                    + $"'{OperationFormatter.Short(value)}'",
                 _revisions[other].By, by));
         }
     }

@@ -146,7 +146,8 @@ internal sealed class HistoryDrawing
             _ => operation.IsWrite && !operation.Changed ? "refused" : "ok",
         };
         double width = Math.Max(5, bar.Right - bar.X);
-        string tip = bar.Number > 0 ? $"{bar.Number}. {OperationFormatter.Describe(operation, _unitsPerSecond, _key)}" : OperationFormatter.Describe(operation, _unitsPerSecond, _key);
+        string tip = bar.Number > 0
+            ? $"{bar.Number}. {OperationFormatter.Describe(operation, _unitsPerSecond, _key)}" : OperationFormatter.Describe(operation, _unitsPerSecond, _key);
         svg.Append(CultureInfo.InvariantCulture,
             $"<g><title>{Html.Escape(tip)}</title><rect class=\"bar {kind}{(bar.Number > 0 ? " piece" : string.Empty)}\" x=\"{Html.Number(bar.X)}\" "
             + $"y=\"{Html.Number(bar.Y)}\" width=\"{Html.Number(width)}\" height=\"{BarHeight}\" rx=\"4\"/>");

@@ -53,7 +53,8 @@ internal sealed class RangeChecker
                 else
                 {
                     yield return (item.Key,
-                        new Contradiction($"a range showed '{OperationFormatter.Short(item.Key)}' = '{OperationFormatter.Short(item.Value)}', which no write explains", range));
+                        new Contradiction($"a range showed '{OperationFormatter.Short(item.Key)}' = '{OperationFormatter.Short(item.Value)}', which no write "
+                            + $"explains", range));
                 }
             }
         }

@@ -366,7 +366,8 @@ internal sealed class LinearizationSearch
             ? [.. _frames.Reverse().Select(frame => _operations[frame.Operation].Event)] : [];
         int value = _state.Value;
         KeyEvent[] awaited = [.. Enumerable.Range(0, _operations.Length)
-            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == Requirement.Value && _operations[i].RequiredValue == value)
+            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == Requirement.Value
+            && _operations[i].RequiredValue == value)
             .Select(i => _operations[i].Event)
             .Except(next)];
         Furthest = new DeadEnd(_frames.Count, placed, _state, next, awaited);

@@ -130,7 +130,8 @@ internal sealed class SearchProblem
         if (need is Requirement.Revision or Requirement.NotRevision)
         {
             value = facts.ValueOf(entry.SeenRevision);
-            need = need == Requirement.Revision ? (value is null ? Requirement.Revision : Requirement.Value) : value is null ? Requirement.Any : Requirement.NotRevision;
+            need = need == Requirement.Revision ? (value is null ? Requirement.Revision : Requirement.Value) : value is null
+                ? Requirement.Any : Requirement.NotRevision;
         }
 
         int number = value is null ? 0 : numbers[value];
@@ -179,9 +180,11 @@ internal sealed class SearchProblem
     private static void Sift(Placed[] placed, List<KeyEvent> uncertain, KeyFacts facts, Dictionary<string, int> numbers, out KeyEvent[][] optional,
         out Dictionary<int, KeyEvent[]> conditional)
     {
-        long presenceUntil = placed.Where(one => one.Requirement is Requirement.Present or Requirement.NotRevision or Requirement.Revision).Select(one => one.To)
+        long presenceUntil =
+            placed.Where(one => one.Requirement is Requirement.Present or Requirement.NotRevision or Requirement.Revision).Select(one => one.To)
             .DefaultIfEmpty(long.MinValue).Max();
-        long absenceUntil = placed.Where(one => one.Requirement is Requirement.Absent or Requirement.NotRevision).Select(one => one.To).DefaultIfEmpty(long.MinValue).Max();
+        long absenceUntil =
+            placed.Where(one => one.Requirement is Requirement.Absent or Requirement.NotRevision).Select(one => one.To).DefaultIfEmpty(long.MinValue).Max();
         bool hasPutIfAbsent = uncertain.Exists(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Absent } && entry.From <= presenceUntil);
         absenceUntil = hasPutIfAbsent ? Math.Max(absenceUntil, presenceUntil) : absenceUntil;
 
@@ -191,7 +194,8 @@ internal sealed class SearchProblem
         [
             // A deletion conditional on a revision that no known write created may have met an unseen put. Here it counts as unconditional, which can only
             // make the check more lenient.
-            [.. needed.Where(entry => entry is { Effect: Effect.Delete } && (entry.Requirement != Requirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],
+            [.. needed.Where(entry => entry is { Effect: Effect.Delete }
+                && (entry.Requirement != Requirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],
             [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Any })],
             [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Absent })],
             [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Present })],

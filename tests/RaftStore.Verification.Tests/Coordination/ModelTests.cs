@@ -37,7 +37,8 @@ public sealed class ModelTests
     [InlineData(null, "Write 2-3 Unknown n=1, Read 4-5 version=0, Read 6-7 version=1, Write 8-9 n=1 version=1 rev=5, Write 10-11 n=1 version=1 rev=5")]
     [InlineData(null, "Write 2-3 n=1 version=1, Write 4-5 n=2 version=2, Write 6-7 Unknown n=3, Write 8-9 Gone n=1")]
     [InlineData(null, "Write 2-900 n=1 version=1, Write 901-1002 Gone n=2")]
-    public void Session_History_IsJudged(string? violation, string history) => Assert.Equal(violation, SessionModel.Check(Parse("Grant 0-1, " + history))?.Title);
+    public void Session_History_IsJudged(string? violation, string history)
+        => Assert.Equal(violation, SessionModel.Check(Parse("Grant 0-1, " + history))?.Title);
 
     [Theory]
     [InlineData("was granted twice", "Grant 0-1 rev=5", "Grant 2000-2001 rev=5")]
