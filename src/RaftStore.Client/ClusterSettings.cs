@@ -1,6 +1,6 @@
-using System.Buffers;
+using System.Globalization;
 using System.Text.Json;
-using RaftStore.Client.Http;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -17,46 +17,13 @@ public sealed class ClusterSettings
     /// <summary>A setting's value; null if there is no such setting.</summary>
     public string? this[string name] => _all.Find(setting => setting.Key == name).Value;
 
-    internal static ClusterSettings Read(Answer answer)
-    {
-        try
-        {
-            using var document = JsonDocument.Parse(answer.Body);
-            if (document.RootElement.ValueKind != JsonValueKind.Object)
-            {
-                throw answer.Malformed("its body is not a JSON object");
-            }
+    internal static ClusterSettings Read(ApiResponse answer) =>
+        new([.. answer.Read(ApiJson.Default.Settings).Select(setting => KeyValuePair.Create(setting.Key, setting.Value.ToString()))]);
 
-            return new ClusterSettings(
-                [.. document.RootElement.EnumerateObject().Select(property => KeyValuePair.Create(property.Name, property.Value.ToString()))]);
-        }
-        catch (JsonException e)
-        {
-            throw answer.Malformed("its body cannot be read: " + e.Message, e);
-        }
-    }
-
-    internal static byte[] Write(IReadOnlyDictionary<string, string> changes)
-    {
-        ArrayBufferWriter<byte> buffer = new();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            foreach ((string name, string value) in changes)
-            {
-                if (value.Length is > 0 and < 19 && value.All(char.IsAsciiDigit))
-                {
-                    json.WriteNumber(name, long.Parse(value, System.Globalization.CultureInfo.InvariantCulture));
-                }
-                else
-                {
-                    json.WriteString(name, value);
-                }
-            }
-
-            json.WriteEndObject();
-        }
-
-        return buffer.WrittenSpan.ToArray();
-    }
+    /// <summary>A value of digits only becomes a number, any other a string.</summary>
+    internal static Dictionary<string, JsonElement> ToJson(IReadOnlyDictionary<string, string> changes) => changes.ToDictionary(
+        change => change.Key,
+        change => long.TryParse(change.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long number)
+            ? JsonSerializer.SerializeToElement(number, ApiJson.Default.Int64)
+            : JsonSerializer.SerializeToElement(change.Value, ApiJson.Default.String));
 }

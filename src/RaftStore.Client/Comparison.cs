@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -38,22 +39,14 @@ public sealed class Comparison
     private static readonly string[] Targets = ["version", "createRevision", "modRevision"];
     private static readonly string[] Operators = ["=", "!=", "<", ">"];
 
-    private readonly Action<Utf8JsonWriter> _write;
+    private Comparison(ReadOnlyMemory<byte> key, string target, ComparisonOperator how, JsonElement value) =>
+        Request = new TransactionCompare(target, Operators[(int)how], value) { Key = key };
 
-    private Comparison(ReadOnlyMemory<byte> key, string target, ComparisonOperator how, Action<Utf8JsonWriter> writeOperand) => _write = json =>
-    {
-        json.WriteStartObject();
-        json.WriteBase64String("key", key.Span);
-        json.WriteString("target", target);
-        json.WriteString("op", Operators[(int)how]);
-        json.WritePropertyName("value");
-        writeOperand(json);
-        json.WriteEndObject();
-    };
+    internal TransactionCompare Request { get; }
 
     /// <summary>Compares a number of the key.</summary>
     public static Comparison Of(ReadOnlyMemory<byte> key, ComparisonTarget target, ComparisonOperator how, long number) =>
-        new(key, Targets[(int)target], how, json => json.WriteNumberValue(number));
+        new(key, Targets[(int)target], how, JsonSerializer.SerializeToElement(number, ApiJson.Default.Int64));
 
     /// <summary>Compares a number of the key.</summary>
     public static Comparison Of(string key, ComparisonTarget target, ComparisonOperator how, long number) =>
@@ -61,7 +54,7 @@ public sealed class Comparison
 
     /// <summary>Compares the value, in byte order. Does not hold if the key does not exist, whatever the operator.</summary>
     public static Comparison OfValue(ReadOnlyMemory<byte> key, ComparisonOperator how, ReadOnlyMemory<byte> value) =>
-        new(key, "value", how, json => json.WriteBase64StringValue(value.Span));
+        new(key, "value", how, JsonSerializer.SerializeToElement(value, ApiJson.Default.ReadOnlyMemoryByte));
 
     /// <summary>Compares the value, in the order of its UTF-8 bytes. Does not hold if the key does not exist, whatever the operator.</summary>
     public static Comparison OfValue(string key, ComparisonOperator how, string value) =>
@@ -69,10 +62,8 @@ public sealed class Comparison
 
     /// <summary>Holds if the key exists, or if it does not.</summary>
     public static Comparison Exists(ReadOnlyMemory<byte> key, bool exists = true) =>
-        new(key, "exists", ComparisonOperator.Equal, json => json.WriteBooleanValue(exists));
+        new(key, "exists", ComparisonOperator.Equal, JsonSerializer.SerializeToElement(exists, ApiJson.Default.Boolean));
 
     /// <summary>Holds if the key exists, or if it does not.</summary>
     public static Comparison Exists(string key, bool exists = true) => Exists(Encoding.UTF8.GetBytes(key), exists);
-
-    internal void Write(Utf8JsonWriter json) => _write(json);
 }

@@ -1,6 +1,4 @@
-using System.Buffers;
-using System.Text.Json;
-using RaftStore.Client.Http;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -17,67 +15,50 @@ public sealed class FaultsClient
 
     /// <summary>Reads the faults of a node.</summary>
     public Task<NodeFaults> GetAsync(Uri node, CancellationToken cancellationToken = default) =>
-        SendAsync(new Call { Method = HttpMethod.Get, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
+        SendAsync(new ApiRequest { Method = HttpMethod.Get, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
 
     /// <summary>Changes the faults of a node.</summary>
     /// <returns>All faults of that node.</returns>
     public Task<NodeFaults> ChangeAsync(Uri node, FaultChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        return SendAsync(
-            new Call { Method = HttpMethod.Post, Target = FaultsTarget, OnlyEndpoint = node, Body = Write(change), ContentType = "application/json" },
-            cancellationToken);
+        FaultsRequest body = new(StallLogMs: change.StallLogMs, TickFactor: change.TickFactor);
+        if (change.To.Count + change.From.Count > 0)
+        {
+            body = body with { To = change.To, From = change.From, Drop = change.Drop, DelayMs = change.DelayMs };
+        }
+
+        ApiRequest call = new() { Method = HttpMethod.Post, Target = FaultsTarget, OnlyEndpoint = node };
+        return SendAsync(call.WithJson(body, ApiJson.Default.FaultsRequest), cancellationToken);
     }
 
     /// <summary>Ends all faults of a node.</summary>
     public Task<NodeFaults> HealAsync(Uri node, CancellationToken cancellationToken = default) =>
-        SendAsync(new Call { Method = HttpMethod.Delete, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
+        SendAsync(new ApiRequest { Method = HttpMethod.Delete, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
 
     // All of these are idempotent, so none is marked as a write: they may be retried.
-    private async Task<NodeFaults> SendAsync(Call call, CancellationToken cancellationToken)
-    {
-        Answer answer = await _runner.RunAsync(call, cancellationToken);
-        return answer.Status == 200 ? answer.Read(WireJson.Default.NodeFaults) : throw answer.ToException();
-    }
+    private async Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
+        (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NodeFaults);
+}
 
-    private static byte[] Write(FaultChange change)
-    {
-        ArrayBufferWriter<byte> buffer = new();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            if (change.To.Count + change.From.Count > 0)
-            {
-                WriteNames(json, "to", change.To);
-                WriteNames(json, "from", change.From);
-                json.WriteBoolean("drop", change.Drop);
-                json.WriteNumber("delayMs", change.DelayMs);
-            }
+/// <summary>A change of one node's faults. What is not set stays as it is.</summary>
+public sealed class FaultChange
+{
+    /// <summary>The members whose messages from this node change.</summary>
+    public IReadOnlyList<string> To { get; init; } = [];
 
-            if (change.StallLogMs is { } stallMs)
-            {
-                json.WriteNumber("stallLogMs", stallMs);
-            }
+    /// <summary>The members whose messages to this node change.</summary>
+    public IReadOnlyList<string> From { get; init; } = [];
 
-            if (change.TickFactor is { } factor)
-            {
-                json.WriteNumber("tickFactor", factor);
-            }
+    /// <summary>Whether those messages are dropped. False without a delay ends the fault.</summary>
+    public bool Drop { get; init; }
 
-            json.WriteEndObject();
-        }
+    /// <summary>How long those messages are delayed, in milliseconds; at most 60,000.</summary>
+    public int DelayMs { get; init; }
 
-        return buffer.WrittenSpan.ToArray();
-    }
+    /// <summary>How long each write to the log is delayed, in milliseconds; at most 600,000.</summary>
+    public int? StallLogMs { get; init; }
 
-    private static void WriteNames(Utf8JsonWriter json, string property, IReadOnlyList<string> names)
-    {
-        json.WriteStartArray(property);
-        foreach (string name in names)
-        {
-            json.WriteStringValue(name);
-        }
-
-        json.WriteEndArray();
-    }
+    /// <summary>The speed of the clock, from 0.1 to 10; 1 is normal.</summary>
+    public double? TickFactor { get; init; }
 }

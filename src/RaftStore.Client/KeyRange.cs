@@ -1,6 +1,5 @@
 using System.Text;
-using System.Text.Json;
-using RaftStore.Client.Keys;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -47,14 +46,12 @@ public readonly struct KeyRange
         return Between((byte[])[.. key.Span, 0], prefix.IsEmpty ? _end : (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)]);
     }
 
-    /// <summary>Writes the range as members of a transaction's operation, in base64.</summary>
-    internal void Write(Utf8JsonWriter json)
+    /// <summary>Makes an operation of a transaction select this range.</summary>
+    internal T ApplyTo<T>(T operation)
+        where T : KeySelector
     {
-        json.WriteBase64String(_isPrefix && !_start.IsEmpty ? "prefix" : "start", _start.Span);
-        if (!_end.IsEmpty)
-        {
-            json.WriteBase64String("end", _end.Span);
-        }
+        T bounded = _isPrefix && !_start.IsEmpty ? operation with { Prefix = _start } : operation with { Start = _start };
+        return _end.IsEmpty ? bounded : bounded with { End = _end };
     }
 
     internal void AppendTo(RequestTarget target)

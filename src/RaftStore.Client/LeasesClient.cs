@@ -1,6 +1,5 @@
 using System.Globalization;
-using System.Text;
-using RaftStore.Client.Http;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -20,12 +19,8 @@ public sealed class LeasesClient
     /// <exception cref="RaftStoreException">Status 409: a lease with this id exists.</exception>
     public async Task<Lease> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default)
     {
-        string chosen = id is null ? "" : $""","id":"{Text(id.Value)}" """;
-        byte[] body = Encoding.ASCII.GetBytes($$"""{"ttl":"{{ApiDuration.Format(ttl)}}"{{chosen}}}""");
-        Answer answer = await _runner.RunAsync(
-            new Call { Method = HttpMethod.Post, Target = LeasesTarget, IsWrite = true, PrefersLeader = true, Body = body, ContentType = "application/json" },
-            cancellationToken);
-        return answer.Status == 200 ? Read(answer) : throw answer.ToException();
+        GrantLeaseRequest body = new(ApiDuration.Format(ttl), id is { } chosen ? Text(chosen) : null);
+        return Read(await _runner.RunAsync(ApiRequest.Write(HttpMethod.Post, LeasesTarget).WithJson(body, ApiJson.Default.GrantLeaseRequest), cancellationToken));
     }
 
     /// <summary>Creates a lease and renews it until it is disposed of, which revokes it. <see cref="HeldLease.Lost"/> says if the lease is lost.</summary>
@@ -42,9 +37,9 @@ public sealed class LeasesClient
     public async Task<Lease?> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
         // Renewing twice does no harm, so this counts as a read, and is repeated on another node if one dies.
-        Answer answer = await _runner.RunAsync(
-            new Call { Method = HttpMethod.Post, Target = $"{LeasesTarget}/{Text(id)}/keepalive", PrefersLeader = true }, cancellationToken);
-        return ReadIfThere(answer);
+        ApiResponse answer = await _runner.RunAsync(
+            new ApiRequest { Method = HttpMethod.Post, Target = $"{LeasesTarget}/{Text(id)}/keepalive", PrefersLeader = true }, cancellationToken);
+        return ReadOrNull(answer);
     }
 
     /// <summary>Reads one lease.</summary>
@@ -52,44 +47,56 @@ public sealed class LeasesClient
     public async Task<Lease?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
         string target = $"{LeasesTarget}/{Text(id)}" + (withKeys ? "?keys=true" : "");
-        return ReadIfThere(await _runner.RunAsync(new Call { Method = HttpMethod.Get, Target = target, PrefersLeader = true }, cancellationToken));
+        return ReadOrNull(await _runner.RunAsync(ApiRequest.Get(target), cancellationToken));
     }
 
     /// <summary>Reads all leases, in the order of their ids.</summary>
     public async Task<IReadOnlyList<Lease>> ListAsync(CancellationToken cancellationToken = default)
     {
-        Answer answer = await _runner.RunAsync(new Call { Method = HttpMethod.Get, Target = LeasesTarget, PrefersLeader = true }, cancellationToken);
-        return answer.Status == 200
-            ? [.. answer.Read(WireJson.Default.LeaseList).Leases.Select(lease => ToLease(answer, lease))]
-            : throw answer.ToException();
+        ApiResponse answer = await _runner.RunAsync(ApiRequest.Get(LeasesTarget), cancellationToken);
+        return [.. answer.Read(ApiJson.Default.LeaseList).Leases.Select(lease => ToLease(answer, lease))];
     }
 
     /// <summary>Ends a lease now, and deletes its keys in one revision.</summary>
     /// <returns>How many keys it deleted; null if there is no such lease.</returns>
     public async Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default)
     {
-        Answer answer = await _runner.RunAsync(
-            new Call { Method = HttpMethod.Delete, Target = $"{LeasesTarget}/{Text(id)}", IsWrite = true, PrefersLeader = true }, cancellationToken);
-        return IsMissing(answer) ? null : answer.Status == 200 ? answer.Read(WireJson.Default.DeleteAnswer).Deleted : throw answer.ToException();
+        ApiResponse answer = await _runner.RunAsync(ApiRequest.Write(HttpMethod.Delete, $"{LeasesTarget}/{Text(id)}"), cancellationToken);
+        return IsMissing(answer) ? null : answer.Read(ApiJson.Default.DeleteResponse).Deleted;
     }
 
     private static string Text(long id) => id.ToString(CultureInfo.InvariantCulture);
 
-    private static bool IsMissing(Answer answer) => answer.Status == 404 && answer.Problem.Type == "urn:raftstore:error:lease-not-found";
+    private static bool IsMissing(ApiResponse answer) => answer.Status == 404 && answer.Problem.Type == ErrorTypes.LeaseNotFound;
 
-    private static Lease? ReadIfThere(Answer answer) => IsMissing(answer) ? null : answer.Status == 200 ? Read(answer) : throw answer.ToException();
+    private static Lease? ReadOrNull(ApiResponse answer) => IsMissing(answer) ? null : Read(answer);
 
-    private static Lease Read(Answer answer) => ToLease(answer, answer.Read(WireJson.Default.LeaseAnswer));
+    private static Lease Read(ApiResponse answer) => ToLease(answer, answer.Read(ApiJson.Default.LeaseInfo));
 
-    private static Lease ToLease(Answer answer, Wire.LeaseAnswer lease) => new()
+    private static Lease ToLease(ApiResponse answer, LeaseInfo lease) => new()
     {
-        Id = long.TryParse(lease.Id, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id)
-            ? id : throw answer.Malformed("a lease has no valid id"),
+        Id = lease.Id,
         Ttl = Duration(answer, lease.Ttl),
         Remaining = lease.Remaining is { } remaining ? Duration(answer, remaining) : null,
-        Keys = lease.Keys is { } keys ? [.. keys.Select(key => (ReadOnlyMemory<byte>)key)] : null,
+        Keys = lease.Keys,
     };
 
-    private static TimeSpan Duration(Answer answer, string text) => ApiDuration.TryParse(text, out TimeSpan duration)
-        ? duration : throw answer.Malformed($"'{text}' is not a duration");
+    private static TimeSpan Duration(ApiResponse answer, string text) => ApiDuration.TryParse(text, out long milliseconds)
+        ? TimeSpan.FromMilliseconds(milliseconds) : throw answer.Malformed($"'{text}' is not a duration");
+}
+
+/// <summary>A lease: keys written under it are deleted together when it ends. It ends a time to live after its last renewal.</summary>
+public sealed class Lease
+{
+    /// <summary>Its id.</summary>
+    public required long Id { get; init; }
+
+    /// <summary>How long it lives after each renewal.</summary>
+    public required TimeSpan Ttl { get; init; }
+
+    /// <summary>How long it still lives, if the answer says so.</summary>
+    public TimeSpan? Remaining { get; init; }
+
+    /// <summary>Its keys, in byte order, if they were asked for.</summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>>? Keys { get; init; }
 }

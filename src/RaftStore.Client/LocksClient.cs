@@ -1,6 +1,4 @@
-using System.Text;
-using System.Text.Json;
-using RaftStore.Client.Http;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -31,33 +29,47 @@ public sealed class LocksClient
         // With a name of its own, the claim can be made on several nodes, and keeps its place if one of them hangs.
         string self = owner ?? Guid.NewGuid().ToString("N");
         TimeSpan lifetime = ttl ?? DefaultTtl;
-        if (await AskAsync(name, wait, lifetime, self, cancellationToken) is null)
+        if (await TryAcquireAsync(name, wait, lifetime, self, cancellationToken) is null)
         {
             return null;
         }
 
         // Another node may still work on an earlier attempt, and would give the lock back. It does not if this one is the last that has asked.
         long askedAt = TimeProvider.System.GetTimestamp();
-        return await AskAsync(name, TimeSpan.Zero, lifetime, self, cancellationToken) is { } held
+        return await TryAcquireAsync(name, TimeSpan.Zero, lifetime, self, cancellationToken) is { } held
             ? new HeldLock(new Fence(name, held.Token), new HeldLease(_leases, new Lease { Id = held.Lease, Ttl = lifetime }, askedAt)) : null;
     }
 
-    private async Task<Wire.LockAnswer?> AskAsync(string name, TimeSpan wait, TimeSpan ttl, string owner, CancellationToken cancellationToken)
+    private async Task<LockInfo?> TryAcquireAsync(string name, TimeSpan wait, TimeSpan ttl, string owner, CancellationToken cancellationToken)
     {
-        string body = $$"""{"ttl":"{{ApiDuration.Format(ttl)}}","wait":"{{ApiDuration.Format(wait)}}","owner":"{{JsonEncodedText.Encode(owner)}}"}""";
-        Answer answer = await _runner.RunAsync(
-            new Call
-            {
-                Method = HttpMethod.Post,
-                Target = "/v1/locks/" + Uri.EscapeDataString(name),
-                IsWrite = true,
-                IsRepeatable = true,
-                PrefersLeader = true,
-                Wait = wait,
-                Body = Encoding.UTF8.GetBytes(body),
-                ContentType = "application/json",
-            },
-            cancellationToken);
-        return answer.Status == 409 ? null : answer.Status == 200 ? answer.Read(WireJson.Default.LockAnswer) : throw answer.ToException();
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/locks/" + Uri.EscapeDataString(name))
+            .WithJson(new(ApiDuration.Format(ttl), ApiDuration.Format(wait), owner), ApiJson.Default.AcquireLockRequest);
+        ApiResponse answer = await _runner.RunAsync(call with { IsRepeatable = true, Wait = wait }, cancellationToken);
+        return answer.Status == 409 ? null : answer.Read(ApiJson.Default.LockInfo);
     }
+}
+
+/// <summary>A lock that this process holds. Dispose of it to give it back.</summary>
+public sealed class HeldLock : IAsyncDisposable
+{
+    private readonly HeldLease _lease;
+
+    internal HeldLock(Fence fence, HeldLease lease)
+    {
+        Fence = fence;
+        _lease = lease;
+    }
+
+    /// <summary>Send it with every write that the lock protects: <see cref="PutOptions.Fence"/>. Without it, this process could still write after a long
+    /// pause, when somebody else already holds the lock.</summary>
+    public Fence Fence { get; }
+
+    /// <summary>The lock's lease. Keys written under it are deleted when the lock is given back or lost.</summary>
+    public long Lease => _lease.Id;
+
+    /// <summary>Cancelled once the lock is lost, or may be, because it could not be renewed in time.</summary>
+    public CancellationToken Lost => _lease.Lost;
+
+    /// <summary>Gives the lock to the next in the queue.</summary>
+    public ValueTask DisposeAsync() => _lease.DisposeAsync();
 }

@@ -21,3 +21,38 @@ public sealed class PutOptions
     /// <summary>How long the key lives, at least a second; null for no limit. Cannot be combined with <see cref="Lease"/>.</summary>
     public TimeSpan? Ttl { get; init; }
 }
+
+/// <summary>The answer to a write of one key.</summary>
+public sealed class PutResult
+{
+    /// <summary>Whether the value was written. False only if a condition did not hold.</summary>
+    public required bool Applied { get; init; }
+
+    /// <summary>The revision of this write. If the condition failed: the store's revision at that time, 0 if unknown.</summary>
+    public required long Revision { get; init; }
+
+    /// <summary>The key's version after this write; 0 if it was not applied.</summary>
+    public long Version { get; init; }
+
+    /// <summary>The version that was replaced, if it was asked for and there was one.</summary>
+    public KvItem? Previous { get; init; }
+
+    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the answer does not say.</summary>
+    public long? CurrentModRevision { get; init; }
+}
+
+/// <summary>The answer to a deletion of one key or of a range.</summary>
+public sealed class DeleteResult
+{
+    /// <summary>False only if a condition did not hold.</summary>
+    public required bool Applied { get; init; }
+
+    /// <summary>The store's revision after the deletion; deleting nothing makes no revision.</summary>
+    public required long Revision { get; init; }
+
+    /// <summary>How many keys were deleted.</summary>
+    public long Deleted { get; init; }
+
+    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the answer does not say.</summary>
+    public long? CurrentModRevision { get; init; }
+}

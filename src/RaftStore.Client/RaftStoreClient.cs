@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
-using RaftStore.Client.Http;
-using RaftStore.Client.Keys;
+using System.Text.Json;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -76,7 +76,7 @@ public sealed class RaftStoreClient : IDisposable
         }
 
         RequestTarget target = RequestTarget.Of(key.Span).Add(options);
-        Answer answer = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
+        ApiResponse answer = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
         if (answer.Status != 200 && (answer.Status != 404 || answer.Number("RaftStore-Revision") is null))
         {
             throw answer.ToException();
@@ -109,13 +109,13 @@ public sealed class RaftStoreClient : IDisposable
     {
         options ??= new PutOptions();
         RequestTarget target = RequestTarget.Of(key.Span).Add(options);
-        Answer answer = await _runner.RunAsync(Write(HttpMethod.Put, target, value, options.Condition, options), cancellationToken);
+        ApiResponse answer = await _runner.RunAsync(Write(HttpMethod.Put, target, value, options.Condition, options), cancellationToken);
         if (IsFailedCondition(answer, options.Condition))
         {
             return new PutResult { Applied = false, Revision = answer.Number("RaftStore-Revision") ?? 0, CurrentModRevision = answer.TaggedRevision() };
         }
 
-        Wire.PutAnswer result = Success(answer).Read(WireJson.Default.PutAnswer);
+        PutKeyResponse result = answer.Read(ApiJson.Default.PutKeyResponse);
         return new PutResult { Applied = true, Revision = result.Revision, Version = result.Version, Previous = result.Prev };
     }
 
@@ -128,7 +128,7 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<DeleteResult> DeleteAsync(ReadOnlyMemory<byte> key, WriteCondition condition = default, CancellationToken cancellationToken = default)
     {
         RequestTarget target = RequestTarget.Of(key.Span);
-        Answer answer = await _runner.RunAsync(Write(HttpMethod.Delete, target, default, condition), cancellationToken);
+        ApiResponse answer = await _runner.RunAsync(Write(HttpMethod.Delete, target, default, condition), cancellationToken);
         if (IsFailedCondition(answer, condition))
         {
             return new DeleteResult { Applied = false, Revision = answer.Number("RaftStore-Revision") ?? 0, CurrentModRevision = answer.TaggedRevision() };
@@ -155,17 +155,18 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        Answer answer = await _runner.RunAsync(Transact(transaction.ToJson(), isWrite: !transaction.OnlyReads, transaction), cancellationToken);
-        return TransactionResult.Of(Success(answer).Read(WireJson.Default.TransactionAnswer));
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(transaction.ToRequest(), ApiJson.Default.TransactionRequest);
+        ApiResponse answer = await _runner.RunAsync(Transact(json, isWrite: !transaction.OnlyReads, transaction), cancellationToken);
+        return TransactionResult.Of(answer.Read(ApiJson.Default.TransactionResponse));
     }
 
     /// <summary>Carries out a transaction that is written as the HTTP API's JSON.</summary>
     /// <returns>Whether all comparisons held, and the answer's JSON.</returns>
     /// <exception cref="RaftStoreException">Status 400 or 413: the transaction breaks a rule or a limit, and nothing was done.</exception>
-    public async Task<(bool Succeeded, ReadOnlyMemory<byte> Answer)> TransactAsync(ReadOnlyMemory<byte> json, CancellationToken cancellationToken = default)
+    public async Task<(bool Succeeded, ReadOnlyMemory<byte> Response)> TransactAsync(ReadOnlyMemory<byte> json, CancellationToken cancellationToken = default)
     {
-        Answer answer = Success(await _runner.RunAsync(Transact(json, isWrite: true), cancellationToken));
-        return (answer.Read(WireJson.Default.TransactionHead).Succeeded, answer.Body);
+        ApiResponse answer = await _runner.RunAsync(Transact(json, isWrite: true), cancellationToken);
+        return (answer.Read(ApiJson.Default.TransactionSummary).Succeeded, answer.Body);
     }
 
     /// <summary>Lists one page of a range, in byte order.</summary>
@@ -190,8 +191,8 @@ public sealed class RaftStoreClient : IDisposable
             target.Add("cursor", Uri.EscapeDataString(cursor));
         }
 
-        Answer answer = Success(await _runner.RunAsync(Read(target, options.Consistency), cancellationToken));
-        Wire.ListAnswer page = answer.Read(WireJson.Default.ListAnswer);
+        ApiResponse answer = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
+        ListResponse page = answer.Read(ApiJson.Default.ListResponse);
         if (page.More && string.IsNullOrEmpty(page.Cursor))
         {
             throw answer.Malformed("it announces another page without a cursor");
@@ -241,8 +242,8 @@ public sealed class RaftStoreClient : IDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).AddRevision(options.Revision);
-        Answer answer = Success(await _runner.RunAsync(Read(target, options.Consistency), cancellationToken));
-        return answer.Read(WireJson.Default.ListAnswer).Count;
+        ApiResponse answer = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
+        return answer.Read(ApiJson.Default.ListResponse).Count;
     }
 
     /// <summary>Drops the history before a revision. The present values stay.</summary>
@@ -251,10 +252,10 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revision);
-        return await PostRevisionAsync("/v1/compact", "revision", revision, cancellationToken);
+        return await CompactAsync(ApiRequest.Write(HttpMethod.Post, "/v1/compact").WithJson(new(revision), ApiJson.Default.CompactRequest), cancellationToken);
     }
 
-    /// <summary>Raises the revision above all that another store can have given out, and drops all history. Call it before that store's data and clients
+    /// <summary>Raises the revision above all that another store can have given out, and drops all history. ApiRequest it before that store's data and clients
     /// move here: its revisions then count as compacted.</summary>
     /// <param name="aboveRevision">The last revision that is known of the other store; 0 if none is.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
@@ -263,14 +264,15 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<long> BumpRevisionAsync(long aboveRevision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(aboveRevision);
-        return await PostRevisionAsync("/v1/revision/bump", "above", aboveRevision, cancellationToken);
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/revision/bump").WithJson(new(aboveRevision), ApiJson.Default.BumpRevisionRequest);
+        return await CompactAsync(call, cancellationToken);
     }
 
     /// <summary>Asks one node, and no other, for its own state.</summary>
     public async Task<NodeStatus> StatusAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
-        var call = new Call { Method = HttpMethod.Get, Target = "/v1/status", OnlyEndpoint = endpoint };
-        return Success(await _runner.RunAsync(call, cancellationToken)).Read(WireJson.Default.NodeStatus);
+        var call = new ApiRequest { Method = HttpMethod.Get, Target = "/v1/status", OnlyEndpoint = endpoint };
+        return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NodeStatus);
     }
 
     /// <summary>Asks for the members and the leader. Asks the leader first, since it knows most.</summary>
@@ -278,8 +280,8 @@ public sealed class RaftStoreClient : IDisposable
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<ClusterStatus> ClusterAsync(Uri? endpoint = null, CancellationToken cancellationToken = default)
     {
-        var call = new Call { Method = HttpMethod.Get, Target = "/v1/cluster", PrefersLeader = true, OnlyEndpoint = endpoint };
-        return Success(await _runner.RunAsync(call, cancellationToken)).Read(WireJson.Default.ClusterStatus);
+        var call = new ApiRequest { Method = HttpMethod.Get, Target = "/v1/cluster", PrefersLeader = true, OnlyEndpoint = endpoint };
+        return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.ClusterStatus);
     }
 
     /// <summary>Writes a snapshot of the whole store, as of one revision, to a stream. <see cref="RaftStoreClientOptions.Timeout"/> limits the time until
@@ -302,8 +304,8 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<ClusterSettings> SettingsAsync(ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default)
     {
         string target = consistency == ReadConsistency.Stale ? SettingsTarget + "?consistency=stale" : SettingsTarget;
-        var call = new Call { Method = HttpMethod.Get, Target = target, PrefersLeader = consistency == ReadConsistency.Linearizable };
-        return ClusterSettings.Read(Success(await _runner.RunAsync(call, cancellationToken)));
+        var call = new ApiRequest { Method = HttpMethod.Get, Target = target, PrefersLeader = consistency == ReadConsistency.Linearizable };
+        return ClusterSettings.Read(await _runner.RunAsync(call, cancellationToken));
     }
 
     /// <summary>Changes one or more settings atomically.</summary>
@@ -313,26 +315,18 @@ public sealed class RaftStoreClient : IDisposable
     /// <exception cref="RaftStoreException">Status 400: a setting is unknown or out of range, and nothing was changed.</exception>
     public async Task<ClusterSettings> ChangeSettingsAsync(IReadOnlyDictionary<string, string> changes, CancellationToken cancellationToken = default)
     {
-        var call = new Call
-        {
-            Method = HttpMethod.Patch,
-            Target = SettingsTarget,
-            IsWrite = true,
-            PrefersLeader = true,
-            Body = ClusterSettings.Write(changes),
-            ContentType = "application/json",
-        };
-        return ClusterSettings.Read(Success(await _runner.RunAsync(call, cancellationToken)));
+        ApiRequest call = ApiRequest.Write(HttpMethod.Patch, SettingsTarget).WithJson(ClusterSettings.ToJson(changes), ApiJson.Default.Settings);
+        return ClusterSettings.Read(await _runner.RunAsync(call, cancellationToken));
     }
 
-    private static Call Read(RequestTarget target, ReadConsistency consistency) => new()
+    private static ApiRequest Read(RequestTarget target, ReadConsistency consistency) => new()
     {
         Method = HttpMethod.Get,
         Target = target.ToString(),
         PrefersLeader = consistency == ReadConsistency.Linearizable,
     };
 
-    private Call Write(HttpMethod method, RequestTarget target, ReadOnlyMemory<byte> body, WriteCondition condition, PutOptions? options = null) => new()
+    private ApiRequest Write(HttpMethod method, RequestTarget target, ReadOnlyMemory<byte> body, WriteCondition condition, PutOptions? options = null) => new()
     {
         Method = method,
         Target = target.ToString(),
@@ -344,46 +338,33 @@ public sealed class RaftStoreClient : IDisposable
         Fence = options?.Fence ?? _fence,
     };
 
-    private Call Transact(ReadOnlyMemory<byte> json, bool isWrite, Transaction? transaction = null) => new()
+    private ApiRequest Transact(ReadOnlyMemory<byte> json, bool isWrite, Transaction? transaction = null) => new()
     {
         Method = HttpMethod.Post,
         Target = "/v1/txn",
         IsWrite = isWrite,
         PrefersLeader = true,
         Body = json,
-        ContentType = "application/json",
+        ContentType = ApiRequest.Json,
         IdempotencyKey = transaction?.IdempotencyKey,
         Fence = transaction?.Fence ?? _fence,
     };
 
-    private static DeleteResult Deleted(Answer answer)
+    private static DeleteResult Deleted(ApiResponse answer)
     {
-        Wire.DeleteAnswer result = Success(answer).Read(WireJson.Default.DeleteAnswer);
+        DeleteResponse result = answer.Read(ApiJson.Default.DeleteResponse);
         return new DeleteResult { Applied = true, Revision = result.Revision, Deleted = result.Deleted };
     }
 
-    private static bool IsFailedCondition(Answer answer, WriteCondition condition) => answer.Status == 412 && condition != WriteCondition.None
-        && answer.Problem.Type != "urn:raftstore:error:fence-failed";
+    private static bool IsFailedCondition(ApiResponse answer, WriteCondition condition) => answer.Status == 412 && condition != WriteCondition.None
+        && answer.Problem.Type != ErrorTypes.FenceFailed;
 
-    private static Answer Success(Answer answer) => answer.Status == 200 ? answer : throw answer.ToException();
-
-    private static long Required(Answer answer, string header) =>
+    private static long Required(ApiResponse answer, string header) =>
         answer.Number(header) ?? throw answer.Malformed($"without the header {header}");
 
     private IAsyncEnumerable<WatchUpdate> WatchAsync(RequestTarget target, WatchOptions? options, CancellationToken cancellationToken) =>
         _runner.WatchAsync(target.Add("progress", Watcher.ProgressInterval).ToString(), options?.FromRevision, cancellationToken);
 
-    private async Task<long> PostRevisionAsync(string target, string field, long revision, CancellationToken cancellationToken)
-    {
-        var call = new Call
-        {
-            Method = HttpMethod.Post,
-            Target = target,
-            IsWrite = true,
-            PrefersLeader = true,
-            Body = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{{\"{field}\":{revision}}}")),
-            ContentType = "application/json",
-        };
-        return Success(await _runner.RunAsync(call, cancellationToken)).Read(WireJson.Default.CompactAnswer).Revision;
-    }
+    private async Task<long> CompactAsync(ApiRequest call, CancellationToken cancellationToken) =>
+        (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.CompactResponse).Revision;
 }

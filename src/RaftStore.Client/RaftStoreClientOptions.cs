@@ -61,7 +61,7 @@ public sealed class RaftStoreClientOptions
     /// The largest accepted answer, in bytes. The default has room for the largest possible value (16 MiB) and for the largest page of a
     /// listing (4 MiB before base64).
     /// </summary>
-    public int MaxAnswerBytes { get; init; } = 32 * 1024 * 1024;
+    public int MaxResponseBytes { get; init; } = 32 * 1024 * 1024;
 
     internal void Validate()
     {
@@ -85,6 +85,6 @@ public sealed class RaftStoreClientOptions
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ConnectTimeout, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfLessThan(RetryDelay, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfLessThan(UnreachableRounds, 1);
-        ArgumentOutOfRangeException.ThrowIfLessThan(MaxAnswerBytes, 1);
+        ArgumentOutOfRangeException.ThrowIfLessThan(MaxResponseBytes, 1);
     }
 }

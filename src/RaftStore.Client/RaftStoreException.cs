@@ -1,4 +1,5 @@
 using System.Text;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -8,10 +9,10 @@ namespace RaftStore.Client;
 public sealed class RaftStoreException : Exception
 {
     /// <summary>The <see cref="Type"/> if the endpoints belong to different clusters, or to one that the caller did not name.</summary>
-    public const string WrongCluster = "urn:raftstore:error:wrong-cluster";
+    public const string WrongCluster = ErrorTypes.WrongCluster;
 
     /// <summary>The <see cref="Type"/> if the history that a request needs is no longer there.</summary>
-    public const string Compacted = "urn:raftstore:error:compacted";
+    public const string Compacted = ErrorTypes.Compacted;
 
     /// <summary>Creates the failure of one request.</summary>
     /// <param name="outcome">Whether the request may have changed the store.</param>
@@ -63,4 +64,14 @@ public sealed class RaftStoreException : Exception
 
         return text.ToString();
     }
+}
+
+/// <summary>What a failed request did to the store.</summary>
+public enum Outcome
+{
+    /// <summary>Nothing was changed; it is safe to retry. All failed reads are of this kind.</summary>
+    NotApplied,
+
+    /// <summary>The write may have been applied, or may still be. Read the key before you write again.</summary>
+    Unknown,
 }

@@ -15,3 +15,24 @@ public sealed class ReadOptions
     /// <summary>Skips nodes whose state may be older than this; null for no limit. For stale reads only.</summary>
     public TimeSpan? MaxStaleness { get; init; }
 }
+
+/// <summary>How recent the answer of a read must be.</summary>
+public enum ReadConsistency
+{
+    /// <summary>Sees every write that any node had acknowledged before the read began.</summary>
+    Linearizable,
+
+    /// <summary>Returns what the answering node has, at once, even without a quorum. The answer includes its revision and staleness.</summary>
+    Stale,
+}
+
+/// <summary>The answer to a read of one key.</summary>
+/// <param name="Item">The key's version; null if the key does not exist.</param>
+/// <param name="Revision">The store's revision at which this was read.</param>
+/// <param name="Node">The name of the answering node, if it gave one.</param>
+/// <param name="Staleness">The maximum age of a stale answer; null for a linearizable read, or if the node cannot tell.</param>
+public sealed record GetResult(KvItem? Item, long Revision, string? Node, TimeSpan? Staleness)
+{
+    /// <summary>If the key does not exist: the revision that deleted it, if history still has that.</summary>
+    public long? DeletedRevision { get; init; }
+}

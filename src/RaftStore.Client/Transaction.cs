@@ -1,5 +1,4 @@
-using System.Buffers;
-using System.Text.Json;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -33,34 +32,6 @@ public sealed class Transaction
 
     internal bool OnlyReads => Success.Concat(Failure).All(operation => operation.OnlyReads);
 
-    internal byte[] ToJson()
-    {
-        ArrayBufferWriter<byte> buffer = new();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            WriteMembers(json);
-            json.WriteEndObject();
-        }
-
-        return buffer.WrittenSpan.ToArray();
-    }
-
-    internal void WriteMembers(Utf8JsonWriter json)
-    {
-        WriteList(json, "compare", Compare, (comparison, to) => comparison.Write(to));
-        WriteList(json, "success", Success, (operation, to) => operation.Write(to));
-        WriteList(json, "failure", Failure, (operation, to) => operation.Write(to));
-    }
-
-    private static void WriteList<T>(Utf8JsonWriter json, string name, IList<T> list, Action<T, Utf8JsonWriter> write)
-    {
-        json.WriteStartArray(name);
-        foreach (T element in list)
-        {
-            write(element, json);
-        }
-
-        json.WriteEndArray();
-    }
+    internal TransactionRequest ToRequest() =>
+        new([.. Compare.Select(one => one.Request)], [.. Success.Select(one => one.Request)], [.. Failure.Select(one => one.Request)]);
 }

@@ -1,4 +1,4 @@
-using RaftStore.Client.Http;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
@@ -15,7 +15,7 @@ public sealed class TransactionResult
     /// <summary>What each operation of that list did, in the same order.</summary>
     public required IReadOnlyList<OperationResult> Operations { get; init; }
 
-    internal static TransactionResult Of(Wire.TransactionAnswer answer) => new()
+    internal static TransactionResult Of(TransactionResponse answer) => new()
     {
         Succeeded = answer.Succeeded,
         Revision = answer.Revision,
@@ -41,7 +41,7 @@ public sealed class OperationResult
     /// <summary>After a nested transaction: its result.</summary>
     public TransactionResult? Nested { get; init; }
 
-    internal static OperationResult Of(Wire.OperationAnswer answer) => new()
+    internal static OperationResult Of(OperationResponse answer) => new()
     {
         Version = answer.Put?.Version ?? 0,
         Deleted = answer.Delete?.Deleted ?? 0,

@@ -1,0 +1,155 @@
+using System.Globalization;
+using System.Net.Http.Headers;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using RaftStore.Contracts;
+
+namespace RaftStore.Client;
+
+/// <summary>The complete answer of one node.</summary>
+internal sealed class ApiResponse
+{
+    /// <summary>In an answer: the node's cluster. In a request: the cluster that it is for.</summary>
+    public const string ClusterHeader = "RaftStore-Cluster";
+
+    private readonly bool _isWrite;
+    private readonly string? _askedCluster;
+    private ProblemResponse? _problem;
+
+    private ApiResponse(bool isWrite, string? askedCluster, int status, HttpResponseHeaders headers, byte[] body, Uri endpoint)
+    {
+        _isWrite = isWrite;
+        _askedCluster = askedCluster;
+        Status = status;
+        Headers = headers;
+        Body = body;
+        Endpoint = endpoint;
+    }
+
+    public int Status { get; }
+
+    public HttpResponseHeaders Headers { get; }
+
+    public byte[] Body { get; }
+
+    public Uri Endpoint { get; }
+
+    /// <summary>How many attempts it took to get this answer.</summary>
+    public int Attempts { get; set; } = 1;
+
+    /// <summary>How long the node took to answer.</summary>
+    public TimeSpan Took { get; set; }
+
+    /// <summary>The id of the answering node's cluster; null if it has none yet.</summary>
+    public string? ClusterId => Header(ClusterHeader);
+
+    /// <summary>Whether the node refused because it belongs to a cluster other than the one the request names.</summary>
+    public bool IsOfAnotherCluster => Status == 421;
+
+    public bool IsSuccess => Status is >= 200 and < 300;
+
+    /// <summary>The error body; empty if there is none (as in Kestrel's own refusals) or it cannot be read.</summary>
+    public ProblemResponse Problem => _problem ??= ReadProblem();
+
+    /// <summary>
+    /// What an error answer means for the call. A read changes nothing. For a write, the body says whether it was applied. Without a body, a 4xx certainly
+    /// changed nothing, and any other status proves nothing: it may come from a proxy.
+    /// </summary>
+    public Outcome Outcome => !_isWrite ? Outcome.NotApplied : Problem.Outcome switch
+    {
+        "not-applied" => Outcome.NotApplied,
+        "unknown" => Outcome.Unknown,
+        _ => Status is >= 300 and < 500 ? Outcome.NotApplied : Outcome.Unknown,
+    };
+
+    public static async Task<ApiResponse> ReadAsync(HttpResponseMessage response, ApiRequest call, Uri endpoint, long maxBytes, CancellationToken cancellationToken)
+    {
+        await response.Content.LoadIntoBufferAsync(maxBytes, cancellationToken);
+        byte[] body = await response.Content.ReadAsByteArrayAsync(cancellationToken);
+        string? asked = response.RequestMessage?.Headers.TryGetValues(ClusterHeader, out IEnumerable<string>? ids) == true ? ids.First() : null;
+        return new ApiResponse(call.IsWrite, asked, (int)response.StatusCode, response.Headers, body, endpoint);
+    }
+
+    /// <summary>An answer without its body, which the caller reads.</summary>
+    public static ApiResponse HeadOf(HttpResponseMessage response, Uri endpoint) =>
+        new(isWrite: false, askedCluster: null, (int)response.StatusCode, response.Headers, [], endpoint);
+
+    public string? Header(string name) =>
+        Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
+
+    /// <summary>A header that is a decimal number; null when it is missing or malformed.</summary>
+    public long? Number(string name) =>
+        long.TryParse(Header(name), NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : null;
+
+    /// <summary>The mod revision in a strong <c>ETag</c>; null when there is none.</summary>
+    public long? TaggedRevision() =>
+        Header("ETag") is { Length: > 2 } tag && tag[0] == '"' && tag[^1] == '"'
+        && long.TryParse(tag.AsSpan(1, tag.Length - 2), NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+            ? revision
+            : null;
+
+    /// <summary>The pause the server asks for before the next attempt.</summary>
+    public TimeSpan? RetryAfter() => Number("Retry-After") is { } seconds and < 3600 ? TimeSpan.FromSeconds(seconds) : null;
+
+    /// <summary>Throws the server's error unless the request succeeded.</summary>
+    public ApiResponse EnsureSuccess() => Status is 200 or 202 ? this : throw ToException();
+
+    /// <summary>Reads the JSON body of a successful response.</summary>
+    /// <exception cref="RaftStoreException">The request failed, or the body is not valid; in that case a write may have happened.</exception>
+    public T Read<T>(JsonTypeInfo<T> type)
+    {
+        EnsureSuccess();
+        try
+        {
+            return JsonSerializer.Deserialize(Body, type) ?? throw new JsonException("the body is null");
+        }
+        catch (JsonException e)
+        {
+            throw Malformed("its body cannot be read: " + e.Message, e);
+        }
+    }
+
+    /// <summary>The exception for an answer that no RaftStore node would give.</summary>
+    public RaftStoreException Malformed(string what, Exception? inner = null) =>
+        new(_isWrite ? Outcome.Unknown : Outcome.NotApplied, $"{Endpoint.Authority} answered {Status}, but {what}; is it a RaftStore node?", inner)
+        {
+            Status = Status,
+            Detail = what,
+            Endpoint = Endpoint,
+            Attempts = Attempts,
+        };
+
+    /// <summary>The exception for this error answer.</summary>
+    public RaftStoreException ToException() =>
+        new(Outcome, OtherCluster ?? RaftStoreException.Describe(Status, Problem.Title, Problem.Detail, Endpoint))
+        {
+            Status = Status,
+            Type = Problem.Type,
+            Detail = OtherCluster ?? Problem.Detail ?? Problem.Title,
+            Leader = Problem.Leader ?? Header("RaftStore-Leader"),
+            Endpoint = Endpoint,
+            Attempts = Attempts,
+        };
+
+    /// <summary>Names both clusters, if the node refused because it belongs to another one.</summary>
+    private string? OtherCluster => IsOfAnotherCluster && _askedCluster is not null && ClusterId is { } own
+        ? $"{Endpoint.Authority} is in cluster {own}, not {_askedCluster}" : null;
+
+    private ProblemResponse ReadProblem()
+    {
+        var none = new ProblemResponse();
+        if (IsSuccess || Body.Length == 0 || Body[0] != (byte)'{')
+        {
+            return none;
+        }
+
+        try
+        {
+            return JsonSerializer.Deserialize(Body, ApiJson.Default.ProblemResponse) ?? none;
+        }
+        catch (JsonException)
+        {
+            return none;
+        }
+    }
+}

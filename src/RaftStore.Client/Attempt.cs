@@ -1,0 +1,72 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
+
+namespace RaftStore.Client;
+
+/// <summary>How one attempt ended: with an answer, or with an error and whether the request may have been sent.</summary>
+internal readonly struct Attempt
+{
+    public Attempt(ApiResponse answer)
+    {
+        Response = answer;
+        MayHaveBeenSent = true;
+    }
+
+    public Attempt(Exception error, bool mayHaveBeenSent, bool timedOut)
+    {
+        Error = error;
+        MayHaveBeenSent = mayHaveBeenSent;
+        TimedOut = timedOut;
+    }
+
+    /// <summary>The node's answer; null when the attempt failed.</summary>
+    public ApiResponse? Response { get; }
+
+    /// <summary>The connection's error; null if a node answered.</summary>
+    public Exception? Error { get; }
+
+    /// <summary>Whether bytes of the request may have reached the node.</summary>
+    public bool MayHaveBeenSent { get; }
+
+    /// <summary>Whether this client gave up waiting.</summary>
+    public bool TimedOut { get; }
+
+    /// <summary>What went wrong, to follow the endpoint in a sentence.</summary>
+    public string Describe()
+    {
+        if (!MayHaveBeenSent)
+        {
+            return (Error as RaftStoreException)?.Message ?? TlsErrorOf(Error) ?? SocketErrorOf(Error) switch
+            {
+                SocketError.ConnectionRefused => "refused the connection",
+                SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain => "cannot be found (no such host name)",
+                SocketError.HostUnreachable or SocketError.NetworkUnreachable => "is unreachable",
+                { } other => $"could not be reached ({other})",
+                null => "could not be reached in time",
+            };
+        }
+
+        return TimedOut ? "did not answer in time" : "closed the connection before it answered";
+    }
+
+    private static string? TlsErrorOf(Exception? error) => error switch
+    {
+        not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
+        { InnerException: AuthenticationException { Message: var why } } when why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
+            $"sent a certificate that is not trusted here ({why.TrimEnd('.')})",
+        _ => "does not speak TLS; try http:// instead of https://",
+    };
+
+    private static SocketError? SocketErrorOf(Exception? error)
+    {
+        for (Exception? e = error; e is not null; e = e.InnerException)
+        {
+            if (e is SocketException socket)
+            {
+                return socket.SocketErrorCode;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,128 @@
+namespace RaftStore.Client;
+
+/// <summary>
+/// The endpoints, and which of them is probably the leader. These are only hints: a wrong one costs time, but never causes a wrong answer.
+/// </summary>
+/// <remarks>Safe for use by many threads.</remarks>
+internal sealed class EndpointSet
+{
+    private readonly Lock _gate = new();
+    private readonly string?[] _names;
+
+    /// <summary>Which endpoints did not answer when they were last asked.</summary>
+    private readonly bool[] _silent;
+    private int _current;
+    private string? _leader;
+    private long _leaderTerm;
+    private uint _turn;
+
+    public EndpointSet(IReadOnlyList<Uri> endpoints)
+    {
+        All = [.. endpoints];
+        _names = new string?[All.Length];
+        _silent = new bool[All.Length];
+    }
+
+    public Uri[] All { get; }
+
+    /// <summary>Which endpoint to ask first: the leader if known, else the one that last answered. Stale reads take turns.</summary>
+    public int First(bool prefersLeader)
+    {
+        lock (_gate)
+        {
+            if (!prefersLeader)
+            {
+                // The first stale read goes to the first endpoint, since users list the nearest node first.
+                int first = (int)(_turn % (uint)All.Length);
+                _turn = unchecked(_turn + 1);
+                return first;
+            }
+
+            int leader = IndexOf(_leader);
+            return leader >= 0 ? leader : _current;
+        }
+    }
+
+    /// <summary>The endpoint of the node with this name, or -1.</summary>
+    public int Find(string? name)
+    {
+        lock (_gate)
+        {
+            return IndexOf(name);
+        }
+    }
+
+    /// <summary>Remembers who answered and who leads. Ignores a leader of an older term.</summary>
+    public void Learn(int endpoint, string? node, string? leader, long? term)
+    {
+        lock (_gate)
+        {
+            if (!string.IsNullOrEmpty(node))
+            {
+                int before = IndexOf(node);
+                if (before >= 0 && before != endpoint)
+                {
+                    _names[before] = null;
+                }
+
+                _names[endpoint] = node;
+            }
+
+            if (term is { } known && known >= _leaderTerm)
+            {
+                _leaderTerm = known;
+                _leader = string.IsNullOrEmpty(leader) ? null : leader;
+            }
+        }
+    }
+
+    /// <summary>Remembers whether an endpoint answers, and what it says about the leader.</summary>
+    /// <param name="answer">Null if it did not answer.</param>
+    public void Note(Uri endpoint, ApiResponse? answer)
+    {
+        int index = Array.IndexOf(All, endpoint);
+        if (answer is null)
+        {
+            Failed(index);
+            return;
+        }
+
+        Learn(index, answer.Header("RaftStore-Node"), answer.Header("RaftStore-Leader"), answer.Number("RaftStore-Term"));
+        lock (_gate)
+        {
+            _current = _silent[_current] ? index : _current;
+        }
+    }
+
+    /// <summary>Makes the next request start here.</summary>
+    public void Succeeded(int endpoint)
+    {
+        lock (_gate)
+        {
+            _current = endpoint;
+            _silent[endpoint] = false;
+        }
+    }
+
+    /// <summary>Makes the next request start elsewhere.</summary>
+    public void Failed(int endpoint)
+    {
+        lock (_gate)
+        {
+            // If all have failed at some time, the search below comes back to where it began.
+            _silent[endpoint] = true;
+            _current = _current == endpoint ? (endpoint + 1) % All.Length : _current;
+            for (int i = 0; i < All.Length && _silent[_current]; i++)
+            {
+                _current = (_current + 1) % All.Length;
+            }
+
+            if (_leader is not null && _names[endpoint] == _leader)
+            {
+                _leader = null;
+            }
+        }
+    }
+
+    private int IndexOf(string? name) => name is null ? -1 : Array.IndexOf(_names, name);
+}

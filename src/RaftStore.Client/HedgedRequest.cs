@@ -1,0 +1,40 @@
+namespace RaftStore.Client;
+
+/// <summary>
+/// The running attempts of one call. A write has at most one. A read may have several: if a node is slow, the next one is asked too, and the
+/// first answer wins.
+/// </summary>
+/// <remarks>Not thread-safe.</remarks>
+internal sealed class HedgedRequest
+{
+    private readonly List<(int Endpoint, Task<Attempt> Attempt)> _running = [];
+
+    /// <summary>Whether no attempt is running.</summary>
+    public bool IsEmpty => _running.Count == 0;
+
+    /// <summary>Whether an attempt at that endpoint is running.</summary>
+    public bool Includes(int endpoint) => _running.Exists(running => running.Endpoint == endpoint);
+
+    public void Enter(int endpoint, Task<Attempt> attempt) => _running.Add((endpoint, attempt));
+
+    /// <summary>Waits for an attempt to end and removes it; null if none ends in time.</summary>
+    public async Task<(int Endpoint, Attempt Attempt)?> FirstAsync(TimeSpan patience, CancellationToken cancellationToken)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task patienceOver = Task.Delay(patience, limit.Token);
+#pragma warning disable VSTHRD003 // The caller started the attempts, and they need no synchronization context.
+        Task first = await Task.WhenAny([patienceOver, .. _running.Select(running => running.Attempt)]);
+        if (first == patienceOver)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return null;
+        }
+
+        await limit.CancelAsync();
+        int place = _running.FindIndex(running => running.Attempt == first);
+        (int endpoint, Task<Attempt> attempt) = _running[place];
+        _running.RemoveAt(place);
+        return (endpoint, await attempt);
+#pragma warning restore VSTHRD003
+    }
+}

@@ -1,0 +1,168 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Http.Headers;
+
+namespace RaftStore.Client;
+
+/// <summary>Sends one attempt to one endpoint and reports how it ended. Owns the connections.</summary>
+/// <remarks>Safe for use by many threads.</remarks>
+internal sealed class HttpTransport : IDisposable
+{
+    private readonly HttpMessageInvoker _http;
+    private readonly int _maxResponseBytes;
+    private readonly AuthenticationHeaderValue? _authorization;
+    private volatile string? _clusterId;
+
+    public HttpTransport(RaftStoreClientOptions options)
+    {
+        _maxResponseBytes = options.MaxResponseBytes;
+        _clusterId = options.ClusterId;
+        _authorization = options.Authorization;
+        var handler = new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseProxy = false,
+            UseCookies = false,
+            AutomaticDecompression = DecompressionMethods.None,
+            ConnectTimeout = options.ConnectTimeout,
+            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
+            ActivityHeadersPropagator = null,
+        };
+        handler.SslOptions = options.Tls ?? handler.SslOptions;
+        _http = new HttpMessageInvoker(handler);
+    }
+
+    /// <summary>The cluster id in every request that is not about a single node; null while unknown.</summary>
+    public string? ClusterId
+    {
+        get => _clusterId;
+        set => _clusterId = value;
+    }
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>Sends the call once. Errors are in the result, not thrown.</summary>
+    public async Task<Attempt> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
+    {
+        using HttpRequestMessage request = Request(endpoint, call);
+        TrackedContent? content = call.IsWrite || !call.Body.IsEmpty ? new TrackedContent(call.Body) : null;
+        request.Content = content;
+        if (content is not null && call.ContentType is { } contentType)
+        {
+            content.Headers.TryAddWithoutValidation("Content-Type", contentType);
+        }
+
+        if (call.Condition is { } condition)
+        {
+            request.Headers.TryAddWithoutValidation(condition.Name, condition.Value);
+        }
+
+        if (call.IdempotencyKey is { } key)
+        {
+            request.Headers.TryAddWithoutValidation("Idempotency-Key", key);
+        }
+
+        if (call.Fence is { } fence)
+        {
+            request.Headers.TryAddWithoutValidation("RaftStore-Fence", fence.ToString());
+        }
+
+        long startedAt = Stopwatch.GetTimestamp();
+        try
+        {
+            using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken);
+            ApiResponse answer = await ApiResponse.ReadAsync(response, call, endpoint, _maxResponseBytes, cancellationToken);
+            answer.Took = Stopwatch.GetElapsedTime(startedAt);
+            return new Attempt(answer);
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
+        {
+            return new Attempt(e, content?.Began ?? !NeverConnected(e), e is OperationCanceledException);
+        }
+    }
+
+    /// <summary>Sends the call once. If the status is 200, the caller reads the body and disposes of the answer.</summary>
+    /// <returns>The answer; or null, and how the attempt ended.</returns>
+    public async Task<(HttpResponseMessage? Response, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
+    {
+        using HttpRequestMessage request = Request(endpoint, call);
+        HttpResponseMessage? response = null;
+        try
+        {
+            response = await _http.SendAsync(request, cancellationToken);
+            if (response.StatusCode == HttpStatusCode.OK)
+            {
+                return (response, default);
+            }
+
+            ApiResponse answer = await ApiResponse.ReadAsync(response, call, endpoint, _maxResponseBytes, cancellationToken);
+            response.Dispose();
+            return (null, new Attempt(answer));
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
+        {
+            response?.Dispose();
+            return (null, new Attempt(e, !NeverConnected(e), e is OperationCanceledException));
+        }
+    }
+
+    private static bool NeverConnected(Exception error) => error is HttpRequestException
+    {
+        HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError,
+    };
+
+    private HttpRequestMessage Request(Uri endpoint, ApiRequest call)
+    {
+        var uri = new Uri(
+            endpoint.GetLeftPart(UriPartial.Authority) + call.Target,
+            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+        var request = new HttpRequestMessage(call.Method, uri)
+        {
+            Version = HttpVersion.Version11,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
+        request.Headers.Authorization = _authorization;
+        if (call.Accept is { } accept)
+        {
+            request.Headers.Accept.ParseAdd(accept);
+        }
+
+        if (call.OnlyEndpoint is null && ClusterId is { } cluster)
+        {
+            request.Headers.TryAddWithoutValidation(ApiResponse.ClusterHeader, cluster);
+        }
+
+        return request;
+    }
+}
+
+/// <summary>
+/// The body of one attempt at a write. It knows whether the request began to be sent; if not, the write may be retried.
+/// </summary>
+/// <remarks>
+/// This relies on two properties of <see cref="SocketsHttpHandler"/>, each with a test. It buffers the head of a request until the content writes
+/// itself, so no byte is sent while <see cref="Began"/> is false. And if a pooled connection is dead, it resends only requests without content.
+/// That is why a DELETE has an empty one.
+/// </remarks>
+internal sealed class TrackedContent(ReadOnlyMemory<byte> body) : HttpContent
+{
+    private volatile bool _began;
+
+    /// <summary>Whether bytes of the request may have left this machine.</summary>
+    public bool Began => _began;
+
+    protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
+        SerializeToStreamAsync(stream, context, CancellationToken.None);
+
+    protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context, CancellationToken cancellationToken)
+    {
+        _began = true;
+        await stream.WriteAsync(body, cancellationToken);
+    }
+
+    protected override bool TryComputeLength(out long length)
+    {
+        length = body.Length;
+        return true;
+    }
+}

@@ -1,0 +1,97 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.Text;
+using System.Text.Unicode;
+
+namespace RaftStore.Client;
+
+/// <summary>
+/// Writes keys into request targets. A key uses the plain form, <c>/v1/kv/a/b</c>, if no proxy on the way could change it. Every other key uses
+/// <c>key64</c>, which is base64url.
+/// </summary>
+/// <remarks>
+/// What proxies change: <c>.</c> and <c>..</c> segments (removed), empty segments (merged by some proxies), control characters and backslashes (refused or
+/// rewritten), and bytes that are not UTF-8 (re-encoded).
+/// </remarks>
+internal static class KeyEncoding
+{
+    private static readonly SearchValues<byte> Unreserved =
+        SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/"u8);
+
+    /// <summary>The request target of one key.</summary>
+    /// <exception cref="ArgumentException">The key is empty: no request can name it.</exception>
+    public static string Target(ReadOnlySpan<byte> key)
+    {
+        if (key.IsEmpty)
+        {
+            throw new ArgumentException("A key has at least one byte.", nameof(key));
+        }
+
+        return IsPlain(key) ? $"/v1/kv/{PercentEncode(key)}" : $"/v1/kv?key64={Base64Url.EncodeToString(key)}";
+    }
+
+    /// <summary>Bytes as a query value, and the suffix of the parameter's name for that form.</summary>
+    public static (string Suffix, string Value) QueryValue(ReadOnlySpan<byte> bytes) =>
+        IsPlain(bytes) || IsPlainButForATrailingSlash(bytes)
+            ? ("", PercentEncode(bytes))
+            : ("64", Base64Url.EncodeToString(bytes));
+
+    /// <summary>Whether the plain form of this key reaches the server as the same key.</summary>
+    public static bool IsPlain(ReadOnlySpan<byte> key)
+    {
+        if (!Utf8.IsValid(key))
+        {
+            return false;
+        }
+
+        int segmentStart = 0;
+        for (int i = 0; i <= key.Length; i++)
+        {
+            if (i == key.Length || key[i] == (byte)'/')
+            {
+                if (IsFoldedSegment(key[segmentStart..i]))
+                {
+                    return false;
+                }
+
+                segmentStart = i + 1;
+            }
+            else if (key[i] is < 0x20 or 0x7F or (byte)'\\')
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Prefixes usually end in a slash. That is safe in a query, because proxies change segments only in a path.</summary>
+    private static bool IsPlainButForATrailingSlash(ReadOnlySpan<byte> bytes) =>
+        bytes.Length > 1 && bytes[^1] == (byte)'/' && IsPlain(bytes[..^1]);
+
+    private static bool IsFoldedSegment(ReadOnlySpan<byte> segment) =>
+        segment.IsEmpty || segment.SequenceEqual("."u8) || segment.SequenceEqual(".."u8);
+
+    private static string PercentEncode(ReadOnlySpan<byte> bytes)
+    {
+        if (!bytes.ContainsAnyExcept(Unreserved))
+        {
+            return Encoding.ASCII.GetString(bytes);
+        }
+
+        var text = new StringBuilder(checked(bytes.Length * 3));
+        foreach (byte b in bytes)
+        {
+            if (Unreserved.Contains(b))
+            {
+                text.Append((char)b);
+            }
+            else
+            {
+                text.Append('%').Append("0123456789ABCDEF"[b >> 4]).Append("0123456789ABCDEF"[b & 15]);
+            }
+        }
+
+        return text.ToString();
+    }
+}

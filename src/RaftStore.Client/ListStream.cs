@@ -1,0 +1,116 @@
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+
+namespace RaftStore.Client;
+
+/// <summary>Reads one listing as a stream. If the connection breaks, it continues after the last key, at the same revision, on any node.</summary>
+/// <remarks>A node keeps a revision for a stream that is being read, but not between two requests. So this also works on a store without history.</remarks>
+internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin cluster, EndpointSet endpoints, KeyRange range, ListOptions options)
+{
+    private const string MediaType = "application/x-ndjson";
+
+    /// <summary>A page ends at this many bytes of keys and values.</summary>
+    private const int MaxPageBytes = 4 << 20;
+
+    /// <summary>How many connections in a row may break before their first item.</summary>
+    private const int MaxFruitlessAttempts = 3;
+
+    private long? _revision = options.Revision;
+    private ReadOnlyMemory<byte> _lastKey;
+    private long _count;
+
+    /// <summary>Returns the items in pages; at least one, which may be empty.</summary>
+    /// <exception cref="RaftStoreException">No node sent the rest in time, or the revision is compacted (status 410).</exception>
+    public async IAsyncEnumerable<ListPage> RunAsync([EnumeratorCancellation] CancellationToken user)
+    {
+        (List<KvItem> page, long pageBytes) = ([], 0);
+        for (int fruitless = 1; ; fruitless++)
+        {
+            using HttpResponseMessage response = await new StreamOpener(client, cluster, endpoints) { Accept = MediaType }.BeginAsync(Target(), user);
+            ApiResponse head = ApiResponse.HeadOf(response, new Uri(response.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority)));
+            _revision ??= head.Number("RaftStore-Revision") ?? throw head.Malformed("without the header RaftStore-Revision");
+            using StreamReader body = new(await response.Content.ReadAsStreamAsync(user));
+            (string? Text, bool IsBroken) line = default;
+            while (_count != options.Limit && (line = await ReadLineAsync(body, user)).Text is { } text)
+            {
+                KvItem item = Parse(text, head);
+                page.Add(item);
+                (_lastKey, _count, fruitless, pageBytes) = (item.Key, _count + 1, 0, pageBytes + item.Key.Length + item.Value.Length);
+                if (page.Count == options.PageSize || pageBytes >= MaxPageBytes)
+                {
+                    yield return new ListPage { Revision = _revision.Value, Items = page };
+                    (page, pageBytes) = ([], 0);
+                }
+            }
+
+            if (!line.IsBroken)
+            {
+                break;
+            }
+
+            if (fruitless == MaxFruitlessAttempts)
+            {
+                throw new RaftStoreException(Outcome.NotApplied, $"{head.Endpoint.Authority} stopped sending after {_count} keys") { Endpoint = head.Endpoint };
+            }
+
+            endpoints.Failed(endpoints.First(prefersLeader: true));
+        }
+
+        if (page.Count > 0 || _count == 0)
+        {
+            yield return new ListPage { Revision = _revision.Value, Items = page };
+        }
+    }
+
+    private static KvItem Parse(string line, ApiResponse head)
+    {
+        try
+        {
+            return line.StartsWith("{\"error\":", StringComparison.Ordinal)
+                && JsonSerializer.Deserialize(line, ApiJson.Default.ErrorLine) is { Error: var error }
+                ? throw new RaftStoreException(Outcome.NotApplied, RaftStoreException.Describe(error.Status, error.Title, error.Detail, head.Endpoint))
+                {
+                    Status = error.Status,
+                    Type = error.Type,
+                    Detail = error.Detail,
+                    Endpoint = head.Endpoint,
+                }
+                : JsonSerializer.Deserialize(line, ApiJson.Default.KvItem) ?? throw new JsonException("an item is null");
+        }
+        catch (JsonException e)
+        {
+            throw head.Malformed("a line of its body cannot be read: " + e.Message, e);
+        }
+    }
+
+    private string Target()
+    {
+        RequestTarget target = RequestTarget.Of(_count == 0 ? range : range.After(_lastKey, options.Reverse))
+            .AddFlag("keys_only", options.KeysOnly)
+            .AddFlag("reverse", options.Reverse)
+            .Add(new ReadOptions { Consistency = options.Consistency, Revision = _revision, MinRevision = _count == 0 ? 0 : _revision!.Value });
+        long? left = options.Limit - _count;
+        return (left <= ListOptions.MaxPageSize ? target.Add("limit", left.Value.ToString(CultureInfo.InvariantCulture)) : target).ToString();
+    }
+
+    /// <returns>No text at the end of the body, or if the connection is broken.</returns>
+    private async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(StreamReader body, CancellationToken user)
+    {
+        using var silence = CancellationTokenSource.CreateLinkedTokenSource(user);
+        try
+        {
+            ValueTask<string?> reading = body.ReadLineAsync(silence.Token);
+            if (!reading.IsCompleted)
+            {
+                silence.CancelAfter(client.Timeout);
+            }
+
+            return (await reading, false);
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !user.IsCancellationRequested))
+        {
+            return (null, true);
+        }
+    }
+}

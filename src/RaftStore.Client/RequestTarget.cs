@@ -1,0 +1,94 @@
+using System.Globalization;
+using System.Text;
+
+namespace RaftStore.Client;
+
+/// <summary>Builds a request target: a path, then parameters.</summary>
+internal sealed class RequestTarget
+{
+    private readonly StringBuilder _text;
+    private bool _hasQuery;
+
+    private RequestTarget(string path)
+    {
+        _text = new StringBuilder(path);
+        _hasQuery = path.Contains('?', StringComparison.Ordinal);
+    }
+
+    /// <summary>The target of one key.</summary>
+    public static RequestTarget Of(ReadOnlySpan<byte> key) => new(KeyEncoding.Target(key));
+
+    /// <summary>The target of a range of keys.</summary>
+    public static RequestTarget Of(KeyRange range)
+    {
+        var target = new RequestTarget("/v1/kv");
+        range.AppendTo(target);
+        return target;
+    }
+
+    /// <summary>The target of a watch.</summary>
+    public static RequestTarget OfWatch(WatchOptions options) => new RequestTarget("/v1/watch")
+        .AddFlag("prev", options.WithPrevious)
+        .AddFlag("keys_only", options.KeysOnly)
+        .AddFilter(options.Only);
+
+    /// <summary>Adds the bounds of a range.</summary>
+    public RequestTarget Add(KeyRange range)
+    {
+        range.AppendTo(this);
+        return this;
+    }
+
+    private RequestTarget AddFilter(KeyChangeKind? only) => only is { } kind ? Add("filter", kind == KeyChangeKind.Put ? "put" : "delete") : this;
+
+    /// <summary>Adds a parameter whose value needs no encoding.</summary>
+    public RequestTarget Add(string name, string value)
+    {
+        _text.Append(_hasQuery ? '&' : '?').Append(name).Append('=').Append(value);
+        _hasQuery = true;
+        return this;
+    }
+
+    /// <summary>Adds <c>name=true</c> if <paramref name="isWanted"/>.</summary>
+    public RequestTarget AddFlag(string name, bool isWanted) => isWanted ? Add(name, "true") : this;
+
+    /// <summary>Adds bytes as <c>name</c>, or as <c>name64</c> if a proxy could change them.</summary>
+    public RequestTarget AddBytes(string name, ReadOnlySpan<byte> bytes)
+    {
+        (string suffix, string value) = KeyEncoding.QueryValue(bytes);
+        return Add(name + suffix, value);
+    }
+
+    /// <summary>Adds what a put wants besides its condition.</summary>
+    public RequestTarget Add(PutOptions options)
+    {
+        AddFlag("prev", options.WithPrevious);
+        if (options.Lease is { } lease)
+        {
+            Add("lease", lease.ToString(CultureInfo.InvariantCulture));
+        }
+
+        return options.Ttl is { } ttl ? Add("ttl", ApiDuration.Format(ttl)) : this;
+    }
+
+    /// <summary>Adds how recent a read must be, unless it is the default.</summary>
+    public RequestTarget Add(ReadConsistency consistency) =>
+        consistency == ReadConsistency.Stale ? Add("consistency", "stale") : this;
+
+    /// <summary>Adds how recent a read must be, unless it is the default.</summary>
+    public RequestTarget Add(ReadOptions options)
+    {
+        Add(options.Consistency).AddRevision(options.Revision);
+        if (options.MinRevision > 0)
+        {
+            Add("min_revision", options.MinRevision.ToString(CultureInfo.InvariantCulture));
+        }
+
+        return options.MaxStaleness is { } age ? Add("max_staleness", ApiDuration.Format(age)) : this;
+    }
+
+    /// <summary>Adds the revision to read at, unless it is the newest.</summary>
+    public RequestTarget AddRevision(long? revision) => revision is { } past ? Add("revision", past.ToString(CultureInfo.InvariantCulture)) : this;
+
+    public override string ToString() => _text.ToString();
+}

@@ -1,0 +1,53 @@
+namespace RaftStore.Client;
+
+/// <summary>Downloads one snapshot from the first node that can send it.</summary>
+internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints, string target)
+{
+    private const int BufferBytes = 256 << 10;
+
+    /// <summary>Writes the snapshot to a stream.</summary>
+    /// <exception cref="RaftStoreException">No node sent a snapshot in time, or one stopped halfway; then the stream holds a part of it.</exception>
+    public async Task<SnapshotResult> RunAsync(Stream stream, IProgress<long>? progress, CancellationToken user)
+    {
+        using HttpResponseMessage response = await new StreamOpener(options, cluster, endpoints).BeginAsync(target, user);
+        Uri endpoint = new(response.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority));
+        ApiResponse head = ApiResponse.HeadOf(response, endpoint);
+        long revision = head.Number("RaftStore-Revision") ?? throw head.Malformed("without the header RaftStore-Revision");
+        using var silence = CancellationTokenSource.CreateLinkedTokenSource(user);
+        silence.CancelAfter(options.Timeout);
+        await using Stream content = await response.Content.ReadAsStreamAsync(silence.Token);
+        byte[] buffer = new byte[BufferBytes];
+        long lengthBytes = 0;
+        for (int count; (count = await ReadAsync(content, buffer)) > 0;)
+        {
+            await stream.WriteAsync(buffer.AsMemory(0, count), user);
+            lengthBytes += count;
+            progress?.Report(lengthBytes);
+        }
+
+        return new SnapshotResult(revision, lengthBytes, head.Header("RaftStore-Node"));
+
+        // Only errors of the source are translated, not those of the caller's stream.
+        async ValueTask<int> ReadAsync(Stream source, byte[] target)
+        {
+            try
+            {
+                silence.CancelAfter(options.Timeout);
+                return await source.ReadAsync(target, silence.Token);
+            }
+            catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !user.IsCancellationRequested))
+            {
+                string what = e is OperationCanceledException ? $"sent nothing for {options.Timeout.TotalSeconds:0.#} s" : "closed the connection";
+                throw new RaftStoreException(Outcome.NotApplied, $"{endpoint.Authority} {what} after {lengthBytes} bytes of the snapshot",
+                    e)
+                { Detail = what, Endpoint = endpoint };
+            }
+        }
+    }
+}
+
+/// <summary>A snapshot that was received completely. Its own checksums tell whether the bytes are correct.</summary>
+/// <param name="Revision">The revision of the store in it.</param>
+/// <param name="LengthBytes">How many bytes were written.</param>
+/// <param name="Node">The name of the node that sent it, if it gave one.</param>
+public sealed record SnapshotResult(long Revision, long LengthBytes, string? Node);

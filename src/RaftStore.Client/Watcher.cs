@@ -1,0 +1,100 @@
+using System.Globalization;
+using System.Net.ServerSentEvents;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+
+namespace RaftStore.Client;
+
+/// <summary>Reads one watch, and continues on another node if the connection breaks.</summary>
+/// <param name="target">The request target without <c>from_revision</c>; it has other parameters.</param>
+internal sealed class Watcher(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints, string target)
+{
+    /// <summary>How often a node sends something even if nothing changes.</summary>
+    public const string ProgressInterval = "3s";
+
+    /// <summary>If nothing arrives for this long, the connection counts as broken.</summary>
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
+
+    /// <summary>Returns changes until the caller stops.</summary>
+    /// <param name="from">The first revision to report; null to begin with the next change.</param>
+    /// <exception cref="RaftStoreException">No node answered in time at the beginning, or the changes that come next are compacted (status 410).</exception>
+    public async IAsyncEnumerable<WatchUpdate> RunAsync(long? from, [EnumeratorCancellation] CancellationToken user)
+    {
+        bool hasBegun = false;
+        while (true)
+        {
+            using HttpResponseMessage? response = await BeginAsync(from, hasBegun, user);
+            if (response is null)
+            {
+                continue;
+            }
+
+            using var silence = CancellationTokenSource.CreateLinkedTokenSource(user);
+            silence.CancelAfter(MaxSilence);
+            await using Stream body = await response.Content.ReadAsStreamAsync(silence.Token);
+            await using IAsyncEnumerator<SseItem<WatchMessage>> events =
+                SseParser.Create(body, static (_, data) => Parse(data)).EnumerateAsync(silence.Token).GetAsyncEnumerator(silence.Token);
+            while (await HasNextAsync(events, user))
+            {
+                silence.CancelAfter(MaxSilence);
+                WatchMessage next = events.Current.Data;
+                if (next.Resume > 0)
+                {
+                    throw Missed(next.Resume);
+                }
+
+                (hasBegun, from) = (true, next.Revision + 1);
+                if (next.Events is { } changes)
+                {
+                    yield return new WatchUpdate { Revision = next.Revision, Changes = [.. changes.Select(ToChange)] };
+                }
+            }
+
+            endpoints.Failed(endpoints.First(prefersLeader: true));
+            await Task.Delay(options.RetryDelay, user);
+        }
+    }
+
+    private static WatchMessage Parse(ReadOnlySpan<byte> data) => JsonSerializer.Deserialize(data, ApiJson.Default.WatchMessage)!;
+
+    private static KeyChange ToChange(WatchEvent change) => new()
+    {
+        Kind = change.Type switch { "put" => KeyChangeKind.Put, "expire" => KeyChangeKind.Expire, _ => KeyChangeKind.Delete },
+        Item = change.Item,
+        Previous = change.Prev,
+    };
+
+    private static RaftStoreException Missed(long resume)
+    {
+        string detail = string.Create(CultureInfo.InvariantCulture,
+            $"changes are missing, because their history was compacted. Read the present keys, then watch from revision {resume} or later");
+        return new RaftStoreException(Outcome.NotApplied, detail) { Status = 410, Type = RaftStoreException.Compacted, Detail = detail };
+    }
+
+    /// <returns>False if the connection broke or ended.</returns>
+    private static async ValueTask<bool> HasNextAsync(IAsyncEnumerator<SseItem<WatchMessage>> events, CancellationToken user)
+    {
+        try
+        {
+            return await events.MoveNextAsync();
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !user.IsCancellationRequested))
+        {
+            return false;
+        }
+    }
+
+    /// <returns>Null if the watch had already begun and no node answers at the moment.</returns>
+    private async Task<HttpResponseMessage?> BeginAsync(long? from, bool hasBegun, CancellationToken user)
+    {
+        try
+        {
+            string whole = from is { } revision ? string.Create(CultureInfo.InvariantCulture, $"{target}&from_revision={revision}") : target;
+            return await new StreamOpener(options, cluster, endpoints).BeginAsync(whole, user);
+        }
+        catch (RaftStoreException e) when (hasBegun && e.Status is null or >= 500)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,104 @@
+using System.Text.Json.Serialization;
+
+namespace RaftStore.Contracts;
+
+/// <summary>The response to <c>GET /v1/cluster</c>: the leader's view of the cluster, or the responding node's if there is no leader.</summary>
+/// <param name="ClusterId">16 hexadecimal digits, chosen at random at bootstrap.</param>
+/// <param name="Leader">The leader's name; null if none is known.</param>
+public sealed record ClusterStatus(
+    string? ClusterId = null, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader = null, long Term = 0, long CommitIndex = 0)
+{
+    /// <summary>All voters and learners.</summary>
+    public IReadOnlyList<ClusterMember> Members { get; init; } = [];
+}
+
+/// <summary>A member and its replication state. Without a leader, the numbers that only a leader knows are null, and no member is healthy.</summary>
+/// <param name="Id">A decimal number that is never reused.</param>
+/// <param name="Role"><c>voter</c> or <c>learner</c>.</param>
+/// <param name="Peer">The HOST:PORT that other members connect to.</param>
+/// <param name="Client">The URL for clients; empty if unknown.</param>
+/// <param name="MatchIndex">The last entry known to be on the member's disk.</param>
+/// <param name="AppliedIndex">The last entry known to be applied there.</param>
+/// <param name="Lag">How many committed entries the member lacks.</param>
+/// <param name="Healthy">Whether it responded to the leader within the minimum election timeout.</param>
+/// <param name="LastContactMs">Milliseconds since its last response.</param>
+/// <param name="HasLogSpace">False while its disk is full.</param>
+/// <param name="HasMemory">False while its memory is nearly full.</param>
+/// <param name="Snapshot">Only while the leader sends it a snapshot.</param>
+/// <param name="CaughtUp">Only for a learner: whether it could be promoted now.</param>
+/// <param name="PromotesItself">Only for a learner: whether the leader promotes it once it has caught up.</param>
+/// <param name="Replaces">Only for a learner: the id of the member that its promotion removes, or null.</param>
+public sealed record ClusterMember(
+    string Id,
+    string Name,
+    string? Role = null,
+    string? Peer = null,
+    string? Client = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? MatchIndex = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? AppliedIndex = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? Lag = null,
+    bool? Healthy = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? LastContactMs = null,
+    bool? HasLogSpace = null,
+    bool? HasMemory = null,
+    SnapshotTransfer? Snapshot = null,
+    bool? CaughtUp = null,
+    bool? PromotesItself = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Replaces = null);
+
+/// <summary>The progress of a snapshot that is sent to a member.</summary>
+/// <param name="HeldBytes">Bytes that the member has received.</param>
+/// <param name="Bytes">The size of the snapshot.</param>
+public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
+
+/// <summary>The body of a request that adds a member, or replaces one. The new member starts as a learner.</summary>
+/// <param name="Name">1 to 63 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>, starting with a letter or a digit.</param>
+/// <param name="Peer">The HOST:PORT that other members connect to.</param>
+/// <param name="Client">The URL for clients, if known.</param>
+/// <param name="Promote">False keeps it a learner after it has caught up; absent means true.</param>
+/// <param name="Instance">Only from a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
+public sealed record AddMemberRequest(string Name, string Peer, string? Client = null, bool? Promote = null, string? Instance = null);
+
+/// <summary>The body of <c>PATCH /v1/cluster/members/{member}</c>: a new peer address, a new client URL, or both.</summary>
+public sealed record UpdateMemberRequest(string? Peer = null, string? Client = null);
+
+/// <summary>The response to a membership change, sent once the change is complete.</summary>
+/// <param name="Id">The id of the member that was added, changed or removed.</param>
+/// <param name="Name">Its name; null if it was removed.</param>
+/// <param name="Members">All members after the change.</param>
+/// <param name="Configuration">The same in the encoding of the Raft log, for a node that joins.</param>
+public sealed record MemberChangeResponse(
+    string Id,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Name = null,
+    string? ClusterId = null,
+    IReadOnlyList<MemberInfo>? Members = null,
+    byte[]? Configuration = null);
+
+/// <summary>A member without its replication state; see <see cref="ClusterMember"/>.</summary>
+public sealed record MemberInfo(string Id, string Name, string? Role = null, string? Peer = null, string? Client = null);
+
+/// <summary>The body of <c>POST /v1/cluster/transfer</c>.</summary>
+/// <param name="To">The id or name of the next leader; absent for the best candidate.</param>
+public sealed record TransferLeadershipRequest(string? To = null);
+
+/// <summary>Names the leader after a leadership transfer.</summary>
+public sealed record TransferLeadershipResponse([property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader);
+
+/// <summary>The progress of the repair of a quarantined member.</summary>
+/// <param name="Stage"><c>waiting</c> for the leader's state, <c>receiving</c> or <c>loading</c> it, <c>lifting</c> the quarantine, or <c>done</c>.</param>
+/// <param name="SnapshotIndex">The last entry in the leader's snapshot; 0 before one arrives, or if the member's own state was trusted.</param>
+/// <param name="ReceivedBytes">Bytes of that snapshot that the member has.</param>
+/// <param name="LengthBytes">The size of the snapshot; 0 while unknown.</param>
+/// <param name="Id">The member's id; absent in its own status, as is its name.</param>
+public sealed record RepairProgress(
+    string Stage,
+    long SnapshotIndex,
+    long ReceivedBytes,
+    long LengthBytes,
+    [property: JsonPropertyOrder(-1)] string? Id = null,
+    [property: JsonPropertyOrder(-1)] string? Name = null)
+{
+    /// <summary>True once the member serves clients again. Until then, the repair continues in the background.</summary>
+    [JsonIgnore]
+    public bool IsDone => Stage == "done";
+}

@@ -1,0 +1,40 @@
+namespace RaftStore.Contracts;
+
+/// <summary>The body of every error, as <c>application/problem+json</c> (RFC 9457).</summary>
+/// <param name="Type">A stable name that begins with <see cref="ErrorTypes.Prefix"/>. Programs should test this, not the texts.</param>
+/// <param name="Title">A summary for people, the same for all errors of the type.</param>
+/// <param name="Status">The HTTP status code.</param>
+/// <param name="Detail">What happened and what to do, for people.</param>
+/// <param name="Leader">The leader's name, if one is known.</param>
+/// <param name="Outcome">For a write: <c>not-applied</c> if it did not happen and never will; <c>unknown</c> if it may have, or still may.</param>
+/// <param name="Owner">For <c>lock-held</c>: the owner of the lock.</param>
+public sealed record ProblemResponse(
+    string? Type = null, string? Title = null, int Status = 0, string? Detail = null, string? Leader = null, string? Outcome = null, string? Owner = null);
+
+/// <summary>The last line of a list in <c>application/x-ndjson</c> that failed after its status code was sent.</summary>
+public sealed record ErrorLine(ProblemResponse Error);
+
+/// <summary>The values of <see cref="ProblemResponse.Type"/> that clients act on. <c>docs/http-api.md</c> lists all.</summary>
+public static class ErrorTypes
+{
+    /// <summary>What every type begins with.</summary>
+    public const string Prefix = "urn:raftstore:error:";
+
+    /// <summary>404: the lease does not exist, or has expired.</summary>
+    public const string LeaseNotFound = Prefix + "lease-not-found";
+
+    /// <summary>409: the new member does not respond at its peer address. A retry may succeed.</summary>
+    public const string MemberUnreachable = Prefix + "member-unreachable";
+
+    /// <summary>410: the revision is no longer kept.</summary>
+    public const string Compacted = Prefix + "compacted";
+
+    /// <summary>412: the token in <c>RaftStore-Fence</c> no longer holds the lock.</summary>
+    public const string FenceFailed = Prefix + "fence-failed";
+
+    /// <summary>421: <c>RaftStore-Cluster</c> names another cluster than the node's.</summary>
+    public const string WrongCluster = Prefix + "wrong-cluster";
+
+    /// <summary>503: the node cannot serve linearizable reads.</summary>
+    public const string NotReady = Prefix + "not-ready";
+}

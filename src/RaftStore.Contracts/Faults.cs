@@ -1,0 +1,21 @@
+namespace RaftStore.Contracts;
+
+/// <summary>The body of <c>POST /v1/faults</c>. What is absent stays as it is.</summary>
+/// <param name="To">Members, by name or id: affects the messages that this node sends to them.</param>
+/// <param name="From">Members, by name or id: affects the messages that this node receives from them.</param>
+/// <param name="Drop">Whether those messages are dropped. False without a delay ends the fault.</param>
+/// <param name="DelayMs">The delay of those messages, 0 to 60,000.</param>
+/// <param name="StallLogMs">The delay of each log write, 0 to 600,000.</param>
+/// <param name="TickFactor">The speed of the node's clock, 0.1 to 10; 1 is normal.</param>
+public sealed record FaultsRequest(
+    IReadOnlyList<string>? To = null, IReadOnlyList<string>? From = null, bool? Drop = null, int? DelayMs = null, int? StallLogMs = null,
+    double? TickFactor = null);
+
+/// <summary>The injected faults of one node; see <see cref="FaultsRequest"/>.</summary>
+/// <param name="FramesDropped">Messages dropped on purpose since the node started.</param>
+/// <param name="FramesDelayed">Messages delayed on purpose since the node started.</param>
+public sealed record NodeFaults(
+    IReadOnlyList<PeerFault> To, IReadOnlyList<PeerFault> From, int StallLogMs = 0, double TickFactor = 1, long FramesDropped = 0, long FramesDelayed = 0);
+
+/// <summary>A fault on the messages to or from the member named <paramref name="Peer"/>.</summary>
+public sealed record PeerFault(string Peer, bool Drop, int DelayMs);

@@ -1,0 +1,75 @@
+using System.Text.Json.Serialization;
+
+namespace RaftStore.Contracts;
+
+/// <summary>One version of one key. In JSON, key and value are base64, unless <see cref="Encoding"/> is <c>utf8</c>.</summary>
+public sealed class KvItem
+{
+    /// <summary>The key: 1 byte to 64 KiB.</summary>
+    public required ReadOnlyMemory<byte> Key { get; init; }
+
+    /// <summary>The value; empty in a list of keys only.</summary>
+    public ReadOnlyMemory<byte> Value { get; init; }
+
+    /// <summary>The revision that created the key. If the key was deleted and written again, that is the later creation.</summary>
+    public required long CreateRevision { get; init; }
+
+    /// <summary>The revision that wrote this version. <c>If-Match</c> compares it.</summary>
+    public required long ModRevision { get; init; }
+
+    /// <summary>How many times the key was written since it was created; 1 for a new key.</summary>
+    public required long Version { get; init; }
+
+    /// <summary>The id of the key's lease, a string in JSON; 0 for none. In an <c>expire</c> event, the lease that expired.</summary>
+    [JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)]
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long Lease { get; init; }
+
+    /// <summary>Only if the request asks for <c>utf8</c>: <c>utf8</c> if key and value are valid UTF-8, otherwise <c>base64</c>.</summary>
+    public string? Encoding { get; init; }
+}
+
+/// <summary>The response to <c>PUT /v1/kv/{key}</c>.</summary>
+/// <param name="Revision">The revision of the write.</param>
+/// <param name="Version">The key's version after the write.</param>
+/// <param name="Prev">With <c>prev=true</c>: the replaced item, if there was one.</param>
+public sealed record PutKeyResponse(long Revision, long Version, KvItem? Prev = null);
+
+/// <summary>The response to the deletion of a key, a range or a lease.</summary>
+/// <param name="Revision">The store's revision afterwards. Deleting nothing makes no revision.</param>
+/// <param name="Deleted">How many keys were deleted.</param>
+/// <param name="Prev">For one key with <c>prev=true</c>: the deleted item, if there was one.</param>
+public sealed record DeleteResponse(long Revision, long Deleted, KvItem? Prev = null);
+
+/// <summary>The response to <c>GET /v1/kv</c>: one page, of at most 1,000 items or 4 MiB.</summary>
+/// <param name="Revision">The revision that all pages of the list show.</param>
+/// <param name="Count">The number of items on this page; with <c>count_only</c>, in the whole range.</param>
+/// <param name="More">True if another page follows.</param>
+/// <param name="Cursor">The parameter <c>cursor</c> for the next page.</param>
+/// <param name="Items">The items in the requested order; absent with <c>count_only</c>.</param>
+public sealed record ListResponse(long Revision, long Count, bool More = false, string? Cursor = null, IReadOnlyList<KvItem>? Items = null);
+
+/// <summary>The data of one server-sent event of <c>GET /v1/watch</c>.</summary>
+/// <param name="Revision">In <c>change</c> and <c>progress</c>: the revision up to which every change has been sent.</param>
+/// <param name="Events">In <c>change</c>: all changes of that revision, in the order of their operations.</param>
+/// <param name="Resume">In <c>compacted</c> and <c>lagging</c>, which end the watch: the first revision that can still be watched.</param>
+public sealed record WatchMessage(long Revision = 0, IReadOnlyList<WatchEvent>? Events = null, long Resume = 0);
+
+/// <summary>One change of one key.</summary>
+/// <param name="Type"><c>put</c>, <c>delete</c> or <c>expire</c>.</param>
+/// <param name="Item">The new item. After a deletion, it has only the key and the revision that deleted it.</param>
+/// <param name="Prev">With <c>prev=true</c>: the replaced or deleted item, if there was one.</param>
+public sealed record WatchEvent(string Type, KvItem Item, KvItem? Prev = null);
+
+/// <summary>The body of <c>POST /v1/compact</c>.</summary>
+/// <param name="Revision">The oldest revision to keep readable.</param>
+public sealed record CompactRequest(long Revision);
+
+/// <summary>The body of <c>POST /v1/revision/bump</c>.</summary>
+/// <param name="Above">The last known revision of the store whose clients move here.</param>
+public sealed record BumpRevisionRequest(long Above);
+
+/// <summary>The response to a compaction or a revision bump.</summary>
+/// <param name="Revision">The store's revision afterwards.</param>
+/// <param name="CompactedRevision">The oldest revision that can still be read.</param>
+public sealed record CompactResponse(long Revision, long CompactedRevision);

@@ -1,0 +1,45 @@
+using System.Text.Json.Serialization;
+
+namespace RaftStore.Contracts;
+
+/// <summary>The body of <c>POST /v1/leases</c>.</summary>
+/// <param name="Ttl">How long the lease lives after each renewal: a duration of at least <c>1s</c>.</param>
+/// <param name="Id">A decimal number other than 0; absent to let the cluster choose one.</param>
+public sealed record GrantLeaseRequest(string Ttl, string? Id = null);
+
+/// <summary>A lease or a session.</summary>
+/// <param name="Id">A decimal number, a string in JSON.</param>
+/// <param name="Ttl">How long the lease lives after each renewal, as a duration.</param>
+/// <param name="Remaining">Only in reads: the time until it expires, as a duration. It may be a second too high.</param>
+/// <param name="Encoding">Only if the request asks for <c>utf8</c>: <c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>.</param>
+/// <param name="Keys">With <c>keys=true</c>: its keys, in byte order.</param>
+public sealed record LeaseInfo(
+    [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Id,
+    string Ttl,
+    string? Remaining = null,
+    string? Encoding = null,
+    IReadOnlyList<ReadOnlyMemory<byte>>? Keys = null);
+
+/// <summary>The response to <c>GET /v1/leases</c>, in the order of the ids.</summary>
+public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases);
+
+/// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
+/// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
+/// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
+/// <param name="Owner">The caller's name. A request with the holder's name gets the holder's token again.</param>
+public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null);
+
+/// <summary>A lock that is held.</summary>
+/// <param name="Token">The fencing token for <c>RaftStore-Fence</c>. Each holder's is higher than the one before.</param>
+/// <param name="Lease">The id of the lease that the holder must renew, a string in JSON.</param>
+/// <param name="Owner">Only in reads: the holder's name; empty if it gave none.</param>
+/// <param name="Waiting">Only in reads: the number of waiters.</param>
+public sealed record LockInfo(
+    string Name,
+    long Token,
+    [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Lease,
+    string? Owner = null,
+    int? Waiting = null);
+
+/// <summary>Names the lock, user, role or token that a request has changed or deleted.</summary>
+public sealed record NameResponse(string Name);

@@ -1,0 +1,78 @@
+using System.Text.Json.Serialization;
+
+namespace RaftStore.Contracts;
+
+/// <summary>The response to <c>GET /v1/status</c>: one node's own state. Until the node has started, it sends only <see cref="StartupStatus"/>.</summary>
+/// <param name="Id">The node's member id, a decimal number.</param>
+/// <param name="Phase"><c>starting</c>, <c>forming</c> (bootstrap), <c>running</c>, <c>loading</c> (a snapshot), <c>quarantined</c> or <c>stopping</c>.</param>
+/// <param name="Role"><c>leader</c>, <c>follower</c>, <c>candidate</c>, <c>pre-candidate</c> or <c>learner</c>; absent until the node has started.</param>
+/// <param name="Leader">The leader's name; null if the node knows none.</param>
+/// <param name="DurableIndex">The last entry synced to the node's disk.</param>
+/// <param name="FirstIndex">The first entry in memory.</param>
+/// <param name="SnapshotIndex">The last entry in the newest snapshot; 0 if there is none.</param>
+/// <param name="Revision">The store's revision on this node. It is absent while a snapshot is loaded, as are the fields up to <c>quota</c>.</param>
+/// <param name="CompactedRevision">The oldest revision that can still be read.</param>
+/// <param name="RulesVersion">The version of the rules by which the cluster applies commands.</param>
+/// <param name="MaxRulesVersion">The newest such version that this node supports.</param>
+/// <param name="Keys">The number of keys; needs the permission <c>metrics</c>.</param>
+/// <param name="Bytes">The size of all keys and values; needs the permission <c>metrics</c>.</param>
+/// <param name="Version">The server's version.</param>
+/// <param name="HasLogSpace">False while the disk is full.</param>
+/// <param name="HasMemory">False while the memory is nearly full.</param>
+/// <param name="Disk">Only while the next snapshot does not fit on the disk.</param>
+/// <param name="Loading">Only while the node loads a snapshot.</param>
+/// <param name="Divergence">Only while the node is quarantined.</param>
+/// <param name="Repair">Only while a quarantined node is repaired.</param>
+/// <param name="StateHash">The hash at the last applied multiple of 1,000, or at the index in the parameter <c>at</c>; null before the first.</param>
+/// <param name="Detail">Only until the node has started: what it does or waits for.</param>
+public sealed record NodeStatus(
+    string? Id = null, string? Name = null, string? ClusterId = null, string? Phase = null, string? Role = null, long Term = 0,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader = null,
+    long CommitIndex = 0, long AppliedIndex = 0, long? DurableIndex = null, long? FirstIndex = null, long? SnapshotIndex = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] long Revision = 0,
+    long? CompactedRevision = null, int? RulesVersion = null, int? MaxRulesVersion = null, long? Keys = null, long? Bytes = null, NodeQuota? Quota = null,
+    long? UptimeMs = null, string? Version = null, bool? HasLogSpace = null, bool? HasMemory = null, DiskSpace? Disk = null,
+    IReadOnlyList<CertificateInfo>? Certificates = null, MemoryUse? Memory = null, SyncLatency? SyncLatency = null,
+    LoadProgress? Loading = null, DivergenceInfo? Divergence = null, RepairProgress? Repair = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] NodeStateHash? StateHash = null,
+    string? Detail = null);
+
+/// <summary>The fields of <see cref="NodeStatus"/> that a node has while it reads its data, or waits for the bootstrap.</summary>
+public sealed record StartupStatus(string Name, string Phase, string Detail, long UptimeMs, string Version);
+
+/// <summary>How full the store is on a node.</summary>
+/// <param name="UsedBytes">What counts towards the quota; needs the permission <c>metrics</c>.</param>
+/// <param name="HistoryBytes">The part of that which is compacted before a put is refused; needs the permission <c>metrics</c>.</param>
+/// <param name="LimitBytes">The cluster's quota or the node's own, whichever is lower.</param>
+/// <param name="Alarm">True if puts are refused, or soon will be.</param>
+/// <param name="ReadOnly">True if the cluster refuses every put.</param>
+public sealed record NodeQuota(long? UsedBytes = null, long? HistoryBytes = null, long LimitBytes = 0, bool Alarm = false, bool ReadOnly = false);
+
+/// <summary>The free space of a node's disk, and how much should be free.</summary>
+public sealed record DiskSpace(long FreeBytes, long NeededBytes);
+
+/// <summary>A TLS certificate of a node.</summary>
+/// <param name="For"><c>clients</c> or <c>nodes</c>.</param>
+/// <param name="NotAfter">When it expires.</param>
+public sealed record CertificateInfo(string For, DateTime NotAfter);
+
+/// <summary>A node's memory.</summary>
+/// <param name="UsedBytes">The resident memory of the process.</param>
+/// <param name="LimitBytes">The budget, <c>--max-memory</c>.</param>
+/// <param name="Parts">Estimated bytes of <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>, <c>requests</c>, <c>responses</c> and
+/// <c>watches</c>; needs the permission <c>metrics</c>.</param>
+public sealed record MemoryUse(long UsedBytes = 0, long LimitBytes = 0, IReadOnlyDictionary<string, long>? Parts = null);
+
+/// <summary>The median, 99th percentile and maximum duration of the last 1,024 log writes, sync included, in microseconds.</summary>
+public sealed record SyncLatency(long P50Us = 0, long P99Us = 0, long MaxUs = 0);
+
+/// <summary>The progress of loading the snapshot that ends at <paramref name="SnapshotIndex"/>.</summary>
+public sealed record LoadProgress(long SnapshotIndex, long LoadedBytes, long LengthBytes);
+
+/// <summary>The comparison of state hashes that put a node into quarantine.</summary>
+/// <param name="Index">The applied index at which the hashes differ.</param>
+/// <param name="HasMajority">True if a majority has <paramref name="OtherHash"/>.</param>
+public sealed record DivergenceInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
+
+/// <summary>The hash of the replicated state, in hexadecimal. It is equal on all nodes at the same applied index.</summary>
+public sealed record NodeStateHash(long Index = 0, string? Hash = null);
