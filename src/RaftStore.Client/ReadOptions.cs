@@ -1,3 +1,5 @@
+using RaftStore.Contracts;
+
 namespace RaftStore.Client;
 
 /// <summary>How recent the answer to a read of one key must be.</summary>

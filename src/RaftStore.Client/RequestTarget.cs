@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 

@@ -1,3 +1,5 @@
+using RaftStore.Contracts;
+
 namespace RaftStore.Client;
 
 /// <summary>What happened to a key.</summary>

@@ -32,6 +32,9 @@ public static class ErrorTypes
     /// <summary>412: the token in <c>RaftStore-Fence</c> no longer holds the lock.</summary>
     public const string FenceFailed = Prefix + "fence-failed";
 
+    /// <summary>413: the range has more keys than the setting <c>rangeKeysMax</c> allows.</summary>
+    public const string RangeTooLarge = Prefix + "range-too-large";
+
     /// <summary>421: <c>RaftStore-Cluster</c> names another cluster than the node's.</summary>
     public const string WrongCluster = Prefix + "wrong-cluster";
 

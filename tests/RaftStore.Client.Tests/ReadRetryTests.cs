@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client.Tests;
 

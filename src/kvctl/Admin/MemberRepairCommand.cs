@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -52,7 +53,7 @@ internal static class MemberRepairCommand
             catch (RaftStoreException failure) when (last is not null && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
             {
                 // The repair ended between two requests.
-                last = new RepairProgress { IsDone = true, Stage = "done", SnapshotIndex = last.SnapshotIndex, LengthBytes = last.LengthBytes };
+                last = last with { Stage = "done" };
             }
             catch (RaftStoreException failure) when (last is not null && failure.Status is (null or >= 500)
                 && Environment.TickCount64 - heardMs < MaxSilence.TotalMilliseconds)

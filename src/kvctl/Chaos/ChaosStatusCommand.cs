@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 

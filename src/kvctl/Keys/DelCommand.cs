@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -120,7 +121,7 @@ internal static class DelCommand
         {
             return await client.DeleteRangeAsync(range, cancellationToken);
         }
-        catch (RaftStoreException e) when (e is { Status: 413, Type: "urn:raftstore:error:range-too-large" })
+        catch (RaftStoreException e) when (e is { Status: 413, Type: ErrorTypes.RangeTooLarge })
         {
             return null;
         }

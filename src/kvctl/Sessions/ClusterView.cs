@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftStore.Client;
+using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Sessions;
 

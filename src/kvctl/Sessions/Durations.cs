@@ -1,4 +1,4 @@
-using System.Globalization;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
@@ -16,20 +16,12 @@ internal static class Durations
     /// <exception cref="UsageException">The text is not such a duration.</exception>
     public static TimeSpan Parse(string option, string text, int maxHours = 24)
     {
-        int digits = 0;
-        while (digits < text.Length && char.IsAsciiDigit(text[digits]))
+        if (ApiDuration.TryParse(text, out long milliseconds) && milliseconds > 0 && milliseconds <= maxHours * 3_600_000L)
         {
-            digits++;
+            return TimeSpan.FromMilliseconds(milliseconds);
         }
 
-        double? unitMs = text[digits..] switch { "ms" => 1, "s" => 1000, "m" => 60_000, "h" => 3_600_000, _ => null };
-        if (unitMs is { } unit && long.TryParse(text.AsSpan(0, digits), NumberStyles.None, CultureInfo.InvariantCulture, out long number)
-            && number > 0 && number * unit <= maxHours * 3_600_000.0)
-        {
-            return TimeSpan.FromMilliseconds(number * unit);
-        }
-
-        if (digits == text.Length && text.AsSpan().Trim('0').Length > 0)
+        if (text.All(char.IsAsciiDigit) && text.AsSpan().Trim('0').Length > 0)
         {
             throw new UsageException($"{option} '{text}' needs a unit, such as {text}s or {text}ms");
         }

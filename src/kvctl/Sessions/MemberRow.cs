@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Sessions;
 
