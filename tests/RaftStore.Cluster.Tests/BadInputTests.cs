@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -151,16 +150,16 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
 
         internal TestCluster Cluster { get; private set; } = null!;
 
-        public async Task InitializeAsync()
+        public async ValueTask InitializeAsync()
         {
             Cluster = await TestCluster.StartAsync(3, LongElections);
             await Cluster.PutAsync(Cluster.Nodes[0], "k", "v");
         }
 
-        public Task DisposeAsync()
+        public ValueTask DisposeAsync()
         {
             Cluster.Dispose();
-            return Task.CompletedTask;
+            return ValueTask.CompletedTask;
         }
     }
 }

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Verification;
 
 namespace RaftStore.Cluster.Tests;
@@ -25,9 +24,10 @@ public sealed class CrashPointTests
         ("rename", 1), ("fdatasync", Never), ("unlink", 1), ("fdatasync", 1), ("pwrite64", 3), ("fdatasync", 6),
     ];
 
-    [StraceFact]
+    [Fact]
     public async Task Process_KilledAtDiskCalls_KeepsAcknowledgedWrites()
     {
+        Requires.Strace();
         using var cluster = new TestCluster(1, "--snapshot-log-size", "64KiB");
         TestNode node = cluster.Nodes[0];
         var history = new AcknowledgedHistory();

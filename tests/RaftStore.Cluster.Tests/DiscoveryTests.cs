@@ -1,6 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Server.Tests.Joining;
 
 namespace RaftStore.Cluster.Tests;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -8,9 +7,10 @@ public sealed class DiskFailureTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(1);
 
-    [StraceFact]
+    [Fact]
     public async Task Sync_Fails_StopsTheNodeAndLosesNothing()
     {
+        Requires.Strace();
         using var cluster = new TestCluster(1);
         TestNode node = cluster.Nodes[0];
         // -D makes strace the child and the server the parent, so that the started process is the server itself. Calls are counted per thread:
@@ -44,9 +44,10 @@ public sealed class DiskFailureTests
         }
     }
 
-    [StraceFact]
+    [Fact]
     public async Task Sync_FailsWhileOutputIsBlocked_StillStopsTheNode()
     {
+        Requires.Strace();
         using var cluster = new TestCluster(1, "--enable-fault-injection");
         TestNode node = cluster.Nodes[0];
 
@@ -67,9 +68,10 @@ public sealed class DiskFailureTests
         await cluster.HoldsAsync("it is gone", async () => (await node.Http.PutAsync("k", "v")).Outcome != Outcome.Done && !await IsAliveAsync(node), Deadline);
     }
 
-    [StraceFact]
+    [Fact]
     public async Task Sync_FailsOnTheLeader_TheOthersContinue()
     {
+        Requires.Strace();
         using var cluster = new TestCluster(3);
         string trace = Path.Combine(cluster.Directory, "trace");
         TestNode failing = cluster.Nodes[0];
@@ -97,9 +99,10 @@ public sealed class DiskFailureTests
         }
     }
 
-    [StraceFact]
+    [Fact]
     public async Task Sync_Hangs_NodeStillStops()
     {
+        Requires.Strace();
         using var cluster = new TestCluster(1);
         TestNode node = cluster.Nodes[0];
         node.Start(["strace", "-D", "-f", "-q", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=20s:when=200+"]);

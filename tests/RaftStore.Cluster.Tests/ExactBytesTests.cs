@@ -1,5 +1,4 @@
 using System.Net;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 

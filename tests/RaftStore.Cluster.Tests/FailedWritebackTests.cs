@@ -6,11 +6,19 @@ namespace RaftStore.Cluster.Tests;
 /// <summary>A real kernel after a failed write: it marks the pages as clean, and returns them until it drops them.</summary>
 public sealed class FailedWritebackTests
 {
-    [ThinDiskFact]
-    public Task FailedSync_RestartAndMoreWrites_KeepsAcknowledgedWrites() => FailAndRestartAsync(dropsCache: false);
+    [Fact]
+    public Task FailedSync_RestartAndMoreWrites_KeepsAcknowledgedWrites()
+    {
+        Requires.LoopDevices();
+        return FailAndRestartAsync(dropsCache: false);
+    }
 
-    [ThinDiskFact]
-    public Task FailedSync_CacheDroppedBeforeRestart_KeepsAcknowledgedWrites() => FailAndRestartAsync(dropsCache: true);
+    [Fact]
+    public Task FailedSync_CacheDroppedBeforeRestart_KeepsAcknowledgedWrites()
+    {
+        Requires.LoopDevices();
+        return FailAndRestartAsync(dropsCache: true);
+    }
 
     private static async Task FailAndRestartAsync(bool dropsCache)
     {

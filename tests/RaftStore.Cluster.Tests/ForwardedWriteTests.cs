@@ -1,5 +1,3 @@
-using RaftStore.Cluster.Tests.Harness;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Writes through a follower that its leader cannot reach for a moment.</summary>

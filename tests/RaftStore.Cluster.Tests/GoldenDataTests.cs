@@ -2,7 +2,6 @@ using System.Formats.Tar;
 using System.IO.Compression;
 using System.Net.Http.Headers;
 using System.Text.Json.Nodes;
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Recovery;

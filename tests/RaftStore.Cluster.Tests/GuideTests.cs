@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 

@@ -1,5 +1,4 @@
 using RaftStore.Cluster.Tests.Chaos;
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Verification;
 
 namespace RaftStore.Cluster.Tests;

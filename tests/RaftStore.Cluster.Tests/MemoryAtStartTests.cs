@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using RaftStore.Cluster.Tests.Harness;
-using Xunit.Abstractions;
 
 namespace RaftStore.Cluster.Tests;
 

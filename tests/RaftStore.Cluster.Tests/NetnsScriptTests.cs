@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -12,9 +11,10 @@ public sealed class NetnsScriptTests : IAsyncLifetime
     private readonly string _directory = Path.Combine(Path.GetTempPath(), $"raftstore-netns-{Guid.NewGuid():n}");
     private readonly string _prefix = string.Create(CultureInfo.InvariantCulture, $"rs{Environment.ProcessId}x{Interlocked.Increment(ref _clusters)}");
 
-    [NetnsFact]
+    [Fact]
     public async Task Leader_BehindAPacketFilter_IsReplaced()
     {
+        Requires.NetworkNamespaces();
         await ExpectAsync(0, "up");
         await ExpectAsync(0, "kvctl", "put", "greeting", "hello");
         string leader = LeaderIn(await ExpectAsync(0, "kvctl", "status", "-o", "json"));
@@ -39,9 +39,10 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         Assert.DoesNotContain(_prefix, (await RunProgramAsync("ip", ["netns", "list"])).Output, StringComparison.Ordinal);
     }
 
-    [NetnsFact]
+    [Fact]
     public async Task Nodes_KilledPausedOrLosingPackets_ComeBack()
     {
+        Requires.NetworkNamespaces();
         await ExpectAsync(0, "up");
         await ExpectAsync(0, "kvctl", "put", "greeting", "hello");
 
@@ -73,9 +74,10 @@ public sealed class NetnsScriptTests : IAsyncLifetime
     }
 
     // Defect: a cluster that had been stopped used the networks of another with the same names, and removed them.
-    [NetnsFact]
+    [Fact]
     public async Task Networks_OfAnotherCluster_AreLeftAlone()
     {
+        Requires.NetworkNamespaces();
         Directory.CreateDirectory(_directory);
         await File.WriteAllTextAsync(Path.Combine(_directory, "cluster.conf"), "3\n");
         string hub = $"{_prefix}-hub";
@@ -93,9 +95,9 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         }
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (Directory.Exists(_directory))
         {

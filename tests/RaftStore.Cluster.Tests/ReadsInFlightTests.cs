@@ -1,6 +1,5 @@
 using System.Globalization;
 using RaftStore.Cluster.Tests.Chaos;
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Verification;
 
 namespace RaftStore.Cluster.Tests;

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -167,9 +166,9 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         Assert.Contains($"'{arguments[^1]}'", output, StringComparison.Ordinal);
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => RunAsync(_usedPort ?? _basePort, "wipe");
+    public async ValueTask DisposeAsync() => await RunAsync(_usedPort ?? _basePort, "wipe");
 
     private async Task<(int Code, string Output)> RunAsync(int basePort, params string[] arguments)
     {

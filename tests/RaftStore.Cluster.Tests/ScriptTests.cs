@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -74,9 +73,9 @@ public sealed class ScriptTests : IAsyncLifetime
         await AreHealthyAsync(5);
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => RunAsync("cluster.sh", "wipe");
+    public async ValueTask DisposeAsync() => await RunAsync("cluster.sh", "wipe");
 
     /// <summary>Waits until the status shows that many healthy nodes. On a busy machine, a node may answer too late at any moment, and then it does not count
     /// as healthy for a while.</summary>

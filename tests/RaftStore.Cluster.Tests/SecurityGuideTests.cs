@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net.NetworkInformation;
 using System.Text.RegularExpressions;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 

@@ -1,5 +1,3 @@
-using RaftStore.Cluster.Tests.Harness;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Settings that stop the start (exit code 2) before anything is written.</summary>

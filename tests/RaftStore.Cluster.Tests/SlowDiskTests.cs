@@ -38,9 +38,10 @@ public sealed class SlowDiskTests
     }
 
     // Defect: the whole snapshot was synced at once. The log's syncs waited behind it, writes failed, and the leader considered its disk dead.
-    [SlowDiskFact]
+    [Fact]
     public async Task LargeSnapshot_OnASlowDisk_DisturbsNeitherWritesNorLeader()
     {
+        ThinDisk.RequireThrottling();
         using var disk = new ThinDisk();
         using var cluster = new TestCluster(1);
         TestNode node = cluster.Nodes[0];

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 

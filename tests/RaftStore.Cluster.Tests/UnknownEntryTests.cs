@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Kv.Commands;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;

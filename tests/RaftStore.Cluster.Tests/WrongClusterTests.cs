@@ -1,5 +1,3 @@
-using RaftStore.Cluster.Tests.Harness;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Endpoints of two clusters in one list.</summary>

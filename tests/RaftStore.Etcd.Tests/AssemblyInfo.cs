@@ -1,7 +1,8 @@
 using System.Runtime.Versioning;
+using Xunit.v3;
 
 // These tests mostly wait, for other programs and for timers.
-[assembly: CollectionBehavior(MaxParallelThreads = 3)]
+[assembly: Parallelization(MaxThreads = 3)]
 
 // Linux only, like the server.
 [assembly: SupportedOSPlatform("linux")]

@@ -1,18 +1,25 @@
 using System.Diagnostics;
 using dotnet_etcd;
 using Google.Protobuf;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Etcd.Tests;
 
 /// <summary>Client libraries for etcd, unchanged, do what their documentation shows.</summary>
 public sealed class ClientLibraryTests
 {
-    [ProgramFact("Debian's package python3-etcd3", "/usr/bin/python3", "-c", "import etcd3")]
-    public Task PythonEtcd3_ItsExamples_Work() => RunAsync("/usr/bin/python3", "with-python.py", cluster => ["127.0.0.1", $"{cluster.Nodes[1].ClientPort}"]);
+    [Fact]
+    public Task PythonEtcd3_ItsExamples_Work()
+    {
+        Requires.Command("Debian's package python3-etcd3", "/usr/bin/python3", "-c", "import etcd3");
+        return RunAsync("/usr/bin/python3", "with-python.py", cluster => ["127.0.0.1", $"{cluster.Nodes[1].ClientPort}"]);
+    }
 
-    [ProgramFact("the npm package etcd3 (in NODE_PATH)", "node", "-e", "require('etcd3')")]
-    public Task NodeEtcd3_ItsExamples_Work() => RunAsync("node", "with-node.js", cluster => cluster.Nodes.Select(node => node.ClientAddress));
+    [Fact]
+    public Task NodeEtcd3_ItsExamples_Work()
+    {
+        Requires.Command("the npm package etcd3 (in NODE_PATH)", "node", "-e", "require('etcd3')");
+        return RunAsync("node", "with-node.js", cluster => cluster.Nodes.Select(node => node.ClientAddress));
+    }
 
     [Fact]
     public async Task DotnetEtcd_ItsExamples_Work()

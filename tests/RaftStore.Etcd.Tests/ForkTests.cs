@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Server.Tests.Etcd;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;

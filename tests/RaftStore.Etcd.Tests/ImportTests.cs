@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Server.Tests.Etcd;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;
@@ -17,9 +15,10 @@ public sealed class ImportTests
         await CopyAsync(from.Nodes[0].ClientAddress, to.Nodes[0].ClientAddress);
     }
 
-    [ProgramFact("etcd", "etcd", "--version")]
+    [Fact]
     public async Task Import_RealEtcd_AndBack()
     {
+        Requires.Programs("etcd");
         using TestCluster cluster = await TestCluster.StartAsync(1);
         using RealEtcd old = await RealEtcd.StartAsync();
         using RealEtcd again = await RealEtcd.StartAsync();

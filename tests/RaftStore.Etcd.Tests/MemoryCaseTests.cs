@@ -1,7 +1,5 @@
 using System.Text.Json;
 using Grpc.Core;
-using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Server.Tests.Etcd;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;

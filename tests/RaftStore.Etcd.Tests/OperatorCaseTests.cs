@@ -2,8 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Grpc.Core;
-using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Server.Tests.Etcd;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;

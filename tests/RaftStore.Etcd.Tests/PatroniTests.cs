@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Etcd.Tests;
 
@@ -10,9 +9,10 @@ public sealed class PatroniTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(3);
 
-    [ProgramFact("patroni with PostgreSQL", "sh", "-c", "patroni --version && ls /usr/lib/postgresql/*/bin/initdb")]
+    [Fact]
     public async Task Patroni_StoresLeaderThenPrimaryKilled_KeepsAPrimary()
     {
+        Requires.Command("patroni with PostgreSQL", "sh", "-c", "patroni --version && ls /usr/lib/postgresql/*/bin/initdb");
         using TestCluster cluster = await TestCluster.StartAsync(3);
         using Patroni first = new(cluster, "pg1");
         await first.HoldsAsync("leader", "running");

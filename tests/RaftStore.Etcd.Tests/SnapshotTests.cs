@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json;
-using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Server.Tests.Etcd;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;
@@ -12,9 +10,10 @@ public sealed class SnapshotTests
     /// <summary>A branch page of bbolt has room for 123 children. With a page for each key, this many leave a single one for the last branch.</summary>
     private const int Keys = 124;
 
-    [ProgramFact("etcd or etcdctl", "sh", "-c", "etcd --version && etcdctl version")]
+    [Fact]
     public async Task Save_RestoredByEtcd_HasTheSameKeysRevisionsAndLeases()
     {
+        Requires.Programs("etcd", "etcdctl");
         using TestCluster cluster = await TestCluster.StartAsync(1);
         using EtcdCaller ours = new(new Uri(cluster.Nodes[0].ClientAddress));
         long revision = await FillAsync(ours);

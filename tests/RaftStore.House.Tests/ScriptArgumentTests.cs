@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using RaftStore.House.Tests.Scanning;
 
 namespace RaftStore.House.Tests;
 

@@ -1,7 +1,9 @@
 using System.Runtime.Versioning;
+using Xunit.Sdk;
+using Xunit.v3;
 
 // One test at a time: some measure processor time and memory.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Parallelization(Mode = ParallelMode.None)]
 
 // Linux only, like the server.
 [assembly: SupportedOSPlatform("linux")]

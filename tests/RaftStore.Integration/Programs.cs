@@ -1,5 +1,3 @@
-using RaftStore.Cluster.Tests.Harness;
-
 namespace RaftStore.Integration;
 
 /// <summary>Runs programs, ours and those on the <c>PATH</c>.</summary>
@@ -26,27 +24,4 @@ internal static class Programs
         Assert.True(code == 0, $"{string.Join(' ', command)} exited with {code}:\n{output}");
         return output;
     }
-
-    /// <summary>Why a test that needs these programs must be skipped; null if it can run.</summary>
-    public static string? FindMissing(string[] programs)
-    {
-        string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-        return programs.FirstOrDefault(program => !directories.Any(directory => File.Exists(Path.Combine(directory, program)))) is { } missing
-            ? $"{missing} is not installed; scripts/integration.sh installs it." : null;
-    }
-}
-
-/// <summary>A theory that needs these programs, and is skipped without them. <c>ip</c> stands for network namespaces.</summary>
-[AttributeUsage(AttributeTargets.Method)]
-internal sealed class NeedsTheoryAttribute : TheoryAttribute
-{
-    public NeedsTheoryAttribute(params string[] programs) => Skip = new NeedsFactAttribute(programs).Skip;
-}
-
-/// <summary>The same for a fact.</summary>
-[AttributeUsage(AttributeTargets.Method)]
-internal sealed class NeedsFactAttribute : FactAttribute
-{
-    public NeedsFactAttribute(params string[] programs)
-        => Skip = Programs.FindMissing(programs) ?? (programs.Contains("ip") ? new NetnsFactAttribute().Skip : null);
 }

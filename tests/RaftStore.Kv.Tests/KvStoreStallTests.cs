@@ -4,7 +4,6 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
-using Xunit.Abstractions;
 
 namespace RaftStore.Kv.Tests;
 

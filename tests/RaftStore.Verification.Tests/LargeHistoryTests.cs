@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Verification.Operations;
 using RaftStore.Verification.Tests.Support;
-using Xunit.Abstractions;
 using static RaftStore.Verification.Tests.Support.Histories;
 
 namespace RaftStore.Verification.Tests;

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Grpc.Core;
 using RaftStore.Kvctl.Tests.Fakes;
+using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Kvctl.Tests.Bench;
 
@@ -87,12 +88,13 @@ public sealed class BenchEtcdTests
         Assert.Equal(2, stays.Connections);
     }
 
-    [EtcdFact]
+    [Fact]
     public async Task Mixed_RealEtcd_HasNoErrors()
     {
+        Requires.Programs("etcd");
         using RealEtcd etcd = await RealEtcd.StartAsync();
 
-        JsonElement run = await RunAsync(0, etcd.Endpoint, "mixed", "--clients", "25", "--keys", "50");
+        JsonElement run = await RunAsync(0, new Uri(etcd.Address), "mixed", "--clients", "25", "--keys", "50");
 
         Assert.Empty(run.GetProperty("errors").EnumerateObject());
         Assert.True(run.GetProperty("readLatencyMs").GetProperty("p50").GetDouble() > 0);

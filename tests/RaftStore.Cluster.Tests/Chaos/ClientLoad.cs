@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Verification;
 
 namespace RaftStore.Cluster.Tests.Chaos;

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests.Chaos;
 
@@ -39,9 +38,9 @@ public sealed class GameDayTests : IAsyncLifetime
         }, () => status);
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await RunAsync("bash", Script, "wipe");
         File.Delete(_report);

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests.Chaos;
 

@@ -7,6 +7,9 @@ namespace RaftStore.Cluster.Tests.Harness;
 /// fails to write what the file system accepted long before.</summary>
 internal sealed class ThinDisk : IDisposable
 {
+    /// <summary>The kernel's setting for how many bytes per second a device may write.</summary>
+    private const string ThrottlePath = "/sys/fs/cgroup/blkio/blkio.throttle.write_bps_device";
+
     private readonly string _directory = Directory.CreateTempSubdirectory("raftstore-thin-").FullName;
     private string? _device;
     private string? _usualRequestKiB;
@@ -78,7 +81,7 @@ internal sealed class ThinDisk : IDisposable
     public void SlowDown(long bytesPerSecond)
     {
         string number = File.ReadAllText($"/sys/block/{Path.GetFileName(_device)}/dev").Trim();
-        File.WriteAllText(SlowDiskFactAttribute.LimitPath, string.Create(CultureInfo.InvariantCulture, $"{number} {bytesPerSecond}"));
+        File.WriteAllText(ThrottlePath, string.Create(CultureInfo.InvariantCulture, $"{number} {bytesPerSecond}"));
         _isSlow = bytesPerSecond > 0;
     }
 
@@ -87,6 +90,15 @@ internal sealed class ThinDisk : IDisposable
     {
         Run("umount", MountPath);
         Mount();
+    }
+
+    /// <summary>Skips the test unless this process can create a disk and slow it down.</summary>
+    public static void RequireThrottling()
+    {
+        Requires.LoopDevices();
+        Assert.SkipUnless(
+            File.Exists(ThrottlePath) && File.ReadLines("/proc/self/cgroup").Any(line => line.EndsWith(":blkio:/", StringComparison.Ordinal)),
+            $"{ThrottlePath} is missing, or does not apply to this process.");
     }
 
     public void Dispose()

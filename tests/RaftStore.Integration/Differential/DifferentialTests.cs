@@ -1,7 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
-using RaftStore.Etcd.Tests;
-using Xunit.Abstractions;
 
 namespace RaftStore.Integration.Differential;
 
@@ -9,7 +6,7 @@ namespace RaftStore.Integration.Differential;
 /// <c>SEQUENCES</c> (40) choose them. A failure shows the fewest calls that it found which still differ.</summary>
 public sealed class DifferentialTests(ITestOutputHelper output)
 {
-    [NeedsTheory("etcd")]
+    [Theory]
     [InlineData(Topic.Keys, true)]
     [InlineData(Topic.Keys, false)]
     [InlineData(Topic.Auth, true)]
@@ -18,6 +15,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
     [InlineData(Topic.Queues, false)]
     public async Task RandomCalls_GetWhatEtcdAnswers(Topic topic, bool isGrpc)
     {
+        Requires.Programs("etcd");
         using RealEtcd etcd = await RealEtcd.StartAsync();
         using TestCluster cluster = await TestCluster.StartAsync(3);
         using EtcdTransport theirs = new(etcd.Address, isGrpc), ours = new((await cluster.FollowersAsync())[0].ClientAddress, isGrpc);

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using System.Net;
 using System.Security.Cryptography;
-using RaftStore.Cluster.Tests.Harness;
-using Xunit.Abstractions;
 
 namespace RaftStore.Integration.Kubernetes;
 
@@ -11,9 +9,10 @@ public sealed class KubernetesTests(ITestOutputHelper output)
 {
     private const string ConfigMaps = "/api/v1/namespaces/default/configmaps", Deployments = "/apis/apps/v1/namespaces/default/deployments";
 
-    [NeedsFact("kubeadm", "kube-apiserver", "kube-controller-manager", "etcdctl")]
+    [Fact]
     public async Task ControlPlane_ThroughFailuresAndARestore_KeepsWorking()
     {
+        Requires.Programs("kubeadm", "kube-apiserver", "kube-controller-manager", "etcdctl");
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store store = new(plane.Pki, isEtcd: false);
         await store.StartAsync(Store.Nodes);
@@ -56,9 +55,10 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         await HasPodsAsync(plane, "web", 0);
     }
 
-    [NeedsFact("kubeadm", "kube-apiserver", "kube-controller-manager", "etcd", "etcdctl")]
+    [Fact]
     public async Task Move_FromALiveEtcd_ControllersGoOnWithoutARestart()
     {
+        Requires.Programs("kubeadm", "kube-apiserver", "kube-controller-manager", "etcd", "etcdctl");
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store etcd = new(plane.Pki, isEtcd: true), store = new(plane.Pki, isEtcd: false);
         await Task.WhenAll(etcd.StartAsync(Store.Nodes), store.StartAsync(Store.Nodes));
@@ -82,12 +82,20 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     }
 
     // It prints the costs and does not judge them. Set RAFTSTORE to measure the native build.
-    [NeedsFact("kubeadm", "kube-apiserver", "etcd")]
-    public Task Objects_FiftyThousand_AreListedInPagesOnBothStores() => CompareCostsAsync(Settings);
+    [Fact]
+    public Task Objects_FiftyThousand_AreListedInPagesOnBothStores()
+    {
+        Requires.Programs("kubeadm", "kube-apiserver", "etcd");
+        return CompareCostsAsync(Settings);
+    }
 
     // The worst case for memory: like keys and certificates, these cannot be compressed.
-    [NeedsFact("kubeadm", "kube-apiserver", "etcd")]
-    public Task Objects_FiftyThousandWithRandomText_AreListedInPagesOnBothStores() => CompareCostsAsync(() => RandomNumberGenerator.GetHexString(1000));
+    [Fact]
+    public Task Objects_FiftyThousandWithRandomText_AreListedInPagesOnBothStores()
+    {
+        Requires.Programs("kubeadm", "kube-apiserver", "etcd");
+        return CompareCostsAsync(() => RandomNumberGenerator.GetHexString(1000));
+    }
 
     /// <summary>1 kB of settings, each with a random value.</summary>
     private static string Settings() => string.Concat(

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Integration.Kubernetes;
 

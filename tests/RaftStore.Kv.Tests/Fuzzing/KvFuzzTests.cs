@@ -3,7 +3,6 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
-using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Kv.Tests.Fuzzing;
 

@@ -2,7 +2,6 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Raft.Protocol;
-using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Node.Tests.Fuzzing;
 

@@ -7,7 +7,6 @@ using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
-using RaftStore.Raft.Tests.Fuzzing;
 
 namespace RaftStore.Node.Tests.Fuzzing;
 

@@ -15,9 +15,9 @@ public sealed class HistoryTests : IAsyncLifetime
 
     private HttpClient Client => _server.Client;
 
-    public async Task InitializeAsync() => _server = await TestServer.StartReadyAsync();
+    public async ValueTask InitializeAsync() => _server = await TestServer.StartReadyAsync();
 
-    public async Task DisposeAsync() => await _server.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _server.DisposeAsync();
 
     [Fact]
     public async Task Get_PastRevision_ReturnsTheOldValue()

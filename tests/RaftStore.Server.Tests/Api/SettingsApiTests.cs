@@ -14,13 +14,13 @@ public sealed class SettingsApiTests : IAsyncLifetime
 
     private TestServer _server = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync(("request-timeout", "1m"), ("max-memory", "1GiB"));
         await _server.HasQuotaAsync();
     }
 
-    public async Task DisposeAsync() => await _server.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _server.DisposeAsync();
 
     [Fact]
     public async Task Get_NewCluster_ShowsAllSettings()

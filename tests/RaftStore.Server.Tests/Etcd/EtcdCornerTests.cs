@@ -6,20 +6,22 @@ using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 namespace RaftStore.Server.Tests.Etcd;
 
 /// <summary>Unusual requests to a new store with default settings. The expected values are what etcd 3.5.30 answers.</summary>
-public sealed class EtcdCornerTests : IAsyncLifetime, IDisposable
+public sealed class EtcdCornerTests : IAsyncLifetime
 {
     private TestServer _server = null!;
     private EtcdCaller _etcd = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
         _etcd = new EtcdCaller(_server.BaseAddress, sharesOneConnection: true, lifetimeMinutes: 3);
     }
 
-    public async Task DisposeAsync() => await _server.DisposeAsync();
-
-    public void Dispose() => _etcd.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _server.DisposeAsync();
+        _etcd.Dispose();
+    }
 
     // The one difference: etcd takes any key that fits into a request.
     [Fact]

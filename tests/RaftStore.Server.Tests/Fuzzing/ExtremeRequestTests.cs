@@ -17,7 +17,7 @@ namespace RaftStore.Server.Tests.Fuzzing;
 
 /// <summary>No request gets a 500. Each part of a valid request is replaced in turn by every extreme value, on every route of both APIs.</summary>
 [Trait("Speed", "Slow")]
-public sealed partial class ExtremeRequestTests : IAsyncLifetime, IDisposable
+public sealed partial class ExtremeRequestTests : IAsyncLifetime
 {
     /// <summary>Watches and locks wait. They are abandoned after this time, which can hide a failure but not cause one.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(400);
@@ -75,16 +75,18 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime, IDisposable
     private readonly ErrorLog _failures = new();
     private TestServer _server = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync(("enable-fault-injection", "true"), ("request-timeout", "1s"));
         _server.Service<ILoggerFactory>().AddProvider(_failures);
         await SendAsync([Json("POST", "/v1/leases", Bodies["/v1/leases"])]);
     }
 
-    public async Task DisposeAsync() => await _server.DisposeAsync();
-
-    public void Dispose() => _failures.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _server.DisposeAsync();
+        _failures.Dispose();
+    }
 
     [Fact]
     public async Task OwnApi_ExtremeRequests_NeverFailInside()

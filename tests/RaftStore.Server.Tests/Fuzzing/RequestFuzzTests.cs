@@ -8,7 +8,6 @@ using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Tests.Fuzzing;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;

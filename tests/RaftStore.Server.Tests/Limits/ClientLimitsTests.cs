@@ -5,7 +5,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Limits;

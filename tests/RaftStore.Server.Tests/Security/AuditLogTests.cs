@@ -7,7 +7,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Audit;
 

@@ -8,7 +8,6 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
 using RaftStore.Server.Middleware;
-using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Security;
@@ -23,9 +22,9 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
 
     private TestServer Server => node.Server!;
 
-    public Task InitializeAsync() => DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"hers","roles":["app"]}""", Root);
+    public async ValueTask InitializeAsync() => await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"hers","roles":["app"]}""", Root);
 
-    public Task DisposeAsync() => Task.CompletedTask;
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Fact]
     public async Task Login_RightPassword_GivesATokenUntilThePasswordChanges()
@@ -387,7 +386,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     {
         internal TestServer? Server { get; private set; }
 
-        public async Task InitializeAsync()
+        public async ValueTask InitializeAsync()
         {
             Server = await TestServer.StartReadyAsync();
             foreach ((string target, string body) in new[]
@@ -403,7 +402,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
             (await Server.Client.PostAsync("/v1/auth/enable", null)).EnsureSuccessStatusCode();
         }
 
-        public async Task DisposeAsync() => await Server!.DisposeAsync();
+        public async ValueTask DisposeAsync() => await Server!.DisposeAsync();
     }
 
     private sealed class StreamWithBody : IHttpRequestBodyDetectionFeature, IConnectionLifetimeFeature

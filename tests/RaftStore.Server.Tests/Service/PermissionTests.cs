@@ -17,7 +17,7 @@ public sealed class PermissionTests : IAsyncLifetime
 
     private TestServer Server => _server!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
         string[] rights = [.. Enum.GetValues<RequiredPermission>().Where(right => right is not (RequiredPermission.None or RequiredPermission.Authenticated or RequiredPermission.Keys or RequiredPermission.OrSelf)).Select(NameOf)];
@@ -39,7 +39,7 @@ public sealed class PermissionTests : IAsyncLifetime
         await SaveAsync("POST /v1/auth/enable", "");
     }
 
-    public async Task DisposeAsync() => await Server.DisposeAsync();
+    public async ValueTask DisposeAsync() => await Server.DisposeAsync();
 
     [Fact]
     public async Task EveryRoute_EveryCaller_GetsExactlyWhatTheirRolesAllow()

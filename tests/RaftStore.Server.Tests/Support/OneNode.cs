@@ -18,10 +18,10 @@ public sealed class OneNode : IAsyncLifetime
 
     internal TestServer Server => _server ?? throw new InvalidOperationException("Not started.");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
         => _server = await TestServer.StartReadyAsync(("name", "solo"), ("value-limit", $"{MaxValueBytes}"), ("allowed-hosts", "store.example"));
 
-    public async Task DisposeAsync() => await Server.DisposeAsync();
+    public async ValueTask DisposeAsync() => await Server.DisposeAsync();
 
     /// <summary>Writes a value and returns its revision.</summary>
     internal async Task<long> PutAsync(string key, string value)

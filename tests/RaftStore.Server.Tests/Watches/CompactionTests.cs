@@ -1,6 +1,5 @@
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 

@@ -1,7 +1,6 @@
 using System.Net.Http.Json;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Keys;

@@ -19,9 +19,10 @@ public sealed class SyncFailureTests : IDisposable
         }
     }
 
-    [FactWithStrace]
+    [Fact]
     public void FDataSync_AnyFailure_IsReported()
     {
+        Requires.Strace();
         int undisturbed = Acknowledged(Run("inject=none"), out bool hasFailed);
         Assert.False(hasFailed);
         Assert.Equal(SyncProbe.BatchCount, undisturbed);
@@ -53,9 +54,10 @@ public sealed class SyncFailureTests : IDisposable
         Assert.False(hasFailed, "there are more syncs than were tried");
     }
 
-    [FactWithStrace]
+    [Fact]
     public void FSync_DirectoryFailure_IsReported()
     {
+        Requires.Strace();
         for (int number = 1; number <= 3; number++)
         {
             Dispose();
@@ -66,9 +68,10 @@ public sealed class SyncFailureTests : IDisposable
         }
     }
 
-    [FactWithStrace]
+    [Fact]
     public void SystemCall_Interrupted_IsRepeated()
     {
+        Requires.Strace();
         string output = Run("inject=fdatasync:error=EINTR:when=3..6");
 
         Assert.Equal(SyncProbe.BatchCount, Acknowledged(output, out bool hasFailed));
@@ -88,7 +91,7 @@ public sealed class SyncFailureTests : IDisposable
         string probe = typeof(SyncProbe).Assembly.Location;
         string[] trace = injection == "inject=none" ? [] : ["-e", injection];
         (int exitCode, string output) = ChildProcess.Run("strace",
-            ["-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", .. trace, "dotnet", probe, _directory + "/wal"]);
+            ["-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", .. trace, "dotnet", probe, "sync-probe", _directory + "/wal"]);
         Assert.True(exitCode is 0 or 4, string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}: {output}"));
         Assert.Equal(exitCode == 4, output.Contains("failed: ", StringComparison.Ordinal));
         return output;

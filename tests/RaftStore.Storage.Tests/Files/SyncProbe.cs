@@ -3,18 +3,21 @@ using RaftStore.Raft;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
+using Xunit.Runner.InProc.SystemConsole;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>Runs when the test assembly is started as a program: it writes a log on a real disk, syncs after each batch, and reports each as durable, so
-/// that a tracer can make its system calls fail from outside.</summary>
+/// <summary>The entry point of the test assembly. With the arguments <c>sync-probe DIRECTORY</c> it writes a log on a real disk, syncs after each batch and
+/// reports each as durable, so that a tracer can make its system calls fail. With any others it runs the tests.</summary>
 internal static class SyncProbe
 {
     public const int BatchCount = 5;
 
-    private static int Main(string[] arguments)
+    private static async Task<int> Main(string[] arguments)
+        => arguments is ["sync-probe", var directory] ? Run(directory) : await ConsoleRunner.Run(arguments);
+
+    private static int Run(string directory)
     {
-        string directory = arguments[0];
         try
         {
             using WriteAheadLog log = WriteAheadLog.Open(new PosixFileSystem(), directory, new ClusterId(1), LogDriver.Small, EntryId.Zero, out _);

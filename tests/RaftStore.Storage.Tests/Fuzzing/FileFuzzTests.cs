@@ -1,7 +1,6 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Tests.Fuzzing;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;

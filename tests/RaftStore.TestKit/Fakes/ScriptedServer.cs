@@ -1,12 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace RaftStore.Client.Tests.Fakes;
+namespace RaftStore.TestKit.Fakes;
 
 /// <summary>
 /// An HTTP server on a plain socket that treats each request as the test says, rudely if necessary, and records what it received.
 /// </summary>
-internal sealed class ScriptedServer : IDisposable
+public sealed class ScriptedServer : IDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly CancellationTokenSource _stop = new();

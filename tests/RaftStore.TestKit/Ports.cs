@@ -1,14 +1,13 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 
-namespace RaftStore.Cluster.Tests.Harness;
+namespace RaftStore.TestKit;
 
 /// <summary>Hands out ports for nodes, each only once, also across test processes. They are below the range that the system uses for outgoing
 /// connections, so that a node that was down for a while finds its port free.</summary>
-/// <remarks>Tests run in parallel, and a port is bound only when its node starts. So each port is reserved with an abstract Unix socket, a name that
-/// only one process can hold and that disappears with it.</remarks>
-internal static class Ports
+/// <remarks>Tests run in parallel, and a port is bound only when its node starts. So each TCP port is reserved by binding the UDP port
+/// with the same number. Only one process can hold that, and the system releases it when the process ends.</remarks>
+public static class Ports
 {
     private const int First = 20_000;
     private const int End = 32_000;
@@ -67,11 +66,10 @@ internal static class Ports
 
     private static bool TryClaim(int port)
     {
-        var claim = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        var claim = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         try
         {
-            // The leading null character makes it a name without a file.
-            claim.Bind(new UnixDomainSocketEndPoint(string.Create(CultureInfo.InvariantCulture, $"\0raftstore-test-port-{port}")));
+            claim.Bind(new IPEndPoint(IPAddress.Loopback, port));
             using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
             probe.Bind(new IPEndPoint(IPAddress.Loopback, port));
             Claims.Add(port, claim);

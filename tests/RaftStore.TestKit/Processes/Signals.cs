@@ -1,10 +1,10 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
 
-namespace RaftStore.Cluster.Tests.Harness;
+namespace RaftStore.TestKit.Processes;
 
 /// <summary>Signals, which the BCL can receive but not send.</summary>
-internal static partial class Signals
+public static partial class Signals
 {
     public const int Hangup = 1;
     public const int Interrupt = 2;

@@ -1,9 +1,9 @@
 using System.Text.Json;
 
-namespace RaftStore.Cluster.Tests.Harness;
+namespace RaftStore.TestKit.Processes;
 
 /// <summary>A cluster of real processes on loopback, with its data in a temporary directory. Both are gone afterwards.</summary>
-internal sealed class TestCluster : IDisposable
+public sealed class TestCluster : IDisposable
 {
     private readonly List<TestNode> _gone = [];
     private readonly IReadOnlyList<TestNode> _founders;

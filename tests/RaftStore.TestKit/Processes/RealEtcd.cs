@@ -1,10 +1,9 @@
 using System.Diagnostics;
-using RaftStore.Cluster.Tests.Harness;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.TestKit.Processes;
 
 /// <summary>An etcd of its own, with its data in a temporary directory.</summary>
-internal sealed class RealEtcd : IDisposable
+public sealed class RealEtcd : IDisposable
 {
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-etcd-");
     private readonly Process _process;

@@ -1,7 +1,7 @@
-namespace RaftStore.Cluster.Tests.Harness;
+namespace RaftStore.TestKit;
 
 /// <summary>Waits for conditions. The deadlines are generous: they decide when a test fails, never how long it takes.</summary>
-internal static class Eventually
+public static class Eventually
 {
     /// <summary>The longest that any change of the cluster may take on a busy machine, next to another cluster.</summary>
     public static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
@@ -29,6 +29,10 @@ internal static class Eventually
             ticks.Period = ticks.Period < MaxInterval ? ticks.Period * 1.2 : MaxInterval;
         }
     }
+
+    /// <summary>Blocks until a condition on this process's own state holds.</summary>
+    public static void True(Func<bool> condition, string expectation)
+        => Assert.True(SpinWait.SpinUntil(condition, Deadline), $"Not within {Deadline.TotalSeconds} s: {expectation}");
 
     /// <summary>Pauses between the steps of a disturbance. Never use it to wait for something.</summary>
     public static async Task PassAsync(TimeSpan time)

@@ -1,7 +1,7 @@
-namespace RaftStore.House.Tests.Scanning;
+namespace RaftStore.TestKit;
 
 /// <summary>The files of the checkout that this test assembly was built from, by paths relative to its root, with "/".</summary>
-internal static class Repository
+public static class Repository
 {
     private static readonly string[] SkippedDirectories = ["bin", "obj", ".git", ".build", ".cluster", ".vs", ".idea", "TestResults",
         "BenchmarkDotNet.Artifacts"];
@@ -21,6 +21,13 @@ internal static class Repository
     public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
 
     public static bool Exists(string path) => Path.Exists(Path.Combine(Root, path));
+
+    /// <summary>The build output of a project in src/, in the configuration of the running tests.</summary>
+    public static string OutputOf(string project)
+    {
+        DirectoryInfo framework = new(Path.TrimEndingDirectorySeparator(AppContext.BaseDirectory));
+        return Path.Combine(Root, "src", project, "bin", framework.Parent!.Name, framework.Name);
+    }
 
     private static void Collect(DirectoryInfo directory, string[] endings, List<string> found)
     {

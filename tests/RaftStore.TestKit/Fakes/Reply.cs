@@ -1,9 +1,9 @@
 using System.Text;
 
-namespace RaftStore.Client.Tests.Fakes;
+namespace RaftStore.TestKit.Fakes;
 
 /// <summary>What the scripted server does with one request.</summary>
-internal sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang = false)
+public sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang = false)
 {
     /// <summary>The server closes the connection without sending a byte.</summary>
     public static Reply Close { get; } = new([], ThenClose: true);

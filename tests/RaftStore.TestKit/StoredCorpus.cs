@@ -1,4 +1,4 @@
-namespace RaftStore.Raft.Tests.Fuzzing;
+namespace RaftStore.TestKit;
 
 /// <summary>The interesting inputs of a decoder, stored in the repository as Fuzzing/Corpus/NAME.txt of the test project: one per line in base 64, the
 /// shortest known for each place. With FUZZ_KEEP=true (scripts/fuzz.sh --keep) a run writes its findings there; other runs only read.</summary>

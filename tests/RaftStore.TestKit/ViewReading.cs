@@ -1,12 +1,13 @@
 using System.Buffers;
+using RaftStore.Kv;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 
-namespace RaftStore.Kv;
+namespace RaftStore.TestKit;
 
 /// <summary>Reads the keys of a view in one call, each in a read scope of its own.</summary>
-internal static class ViewReading
+public static class ViewReading
 {
     extension(KvView view)
     {

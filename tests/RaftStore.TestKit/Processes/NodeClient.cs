@@ -3,10 +3,10 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 
-namespace RaftStore.Cluster.Tests.Harness;
+namespace RaftStore.TestKit.Processes;
 
 /// <summary>The outcome of a request.</summary>
-internal enum Outcome
+public enum Outcome
 {
     /// <summary>A 2xx status, or a 404 for a read.</summary>
     Done,
@@ -23,10 +23,10 @@ internal enum Outcome
 /// <param name="Revision">For a write its own revision, for a read the store's; -1 if there is none.</param>
 /// <param name="ModRevision">For a read; 0 if there is no such key.</param>
 /// <param name="Value">For a read; null if there is no such key.</param>
-internal sealed record Answer(Outcome Outcome, int Status, long Revision, long ModRevision, string? Value, string Body);
+public sealed record Answer(Outcome Outcome, int Status, long Revision, long ModRevision, string? Value, string Body);
 
 /// <summary>Talks to one node only, so that a test decides which node it asks. It never retries.</summary>
-internal sealed class NodeClient : IDisposable
+public sealed class NodeClient : IDisposable
 {
     private readonly HttpClient _http;
 

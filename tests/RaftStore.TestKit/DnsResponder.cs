@@ -3,10 +3,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 
-namespace RaftStore.Server.Tests.Joining;
+namespace RaftStore.TestKit;
 
 /// <summary>A DNS server on loopback with the names that a test gives it.</summary>
-internal sealed class DnsResponder : IDisposable
+public sealed class DnsResponder : IDisposable
 {
     private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
     private readonly Dictionary<string, IPAddress[]> _names = new(StringComparer.OrdinalIgnoreCase);

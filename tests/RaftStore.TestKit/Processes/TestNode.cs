@@ -1,9 +1,9 @@
 using System.Globalization;
 
-namespace RaftStore.Cluster.Tests.Harness;
+namespace RaftStore.TestKit.Processes;
 
 /// <summary>One node of a cluster. Its name, ports and data directory stay the same over several processes.</summary>
-internal sealed class TestNode : IDisposable
+public sealed class TestNode : IDisposable
 {
     private readonly TestCluster _cluster;
     private readonly List<string> _outputOfEarlierRuns = [];

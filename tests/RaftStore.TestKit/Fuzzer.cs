@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Text;
 
-namespace RaftStore.Raft.Tests.Fuzzing;
+namespace RaftStore.TestKit;
 
 /// <summary>Feeds a decoder with modified samples, from a seed. Inputs that reach new code are kept and modified further. A decoder may refuse an input only
 /// in the documented way, and must not use memory out of proportion to the input.</summary>
@@ -11,7 +11,7 @@ namespace RaftStore.Raft.Tests.Fuzzing;
 /// of inputs per decoder. A normal run uses <see cref="OrdinaryInputs"/>, always the same ones. It starts with the samples and the stored corpus from
 /// earlier, longer runs.
 /// </remarks>
-internal sealed class Fuzzer
+public sealed class Fuzzer
 {
     /// <summary>The number of inputs in a normal run.</summary>
     public const int OrdinaryInputs = 20_000;

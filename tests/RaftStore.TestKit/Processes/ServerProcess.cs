@@ -1,9 +1,9 @@
 using System.Diagnostics;
 
-namespace RaftStore.Cluster.Tests.Harness;
+namespace RaftStore.TestKit.Processes;
 
 /// <summary>One run of the server. Disposing of this object kills it.</summary>
-internal sealed class ServerProcess : IDisposable
+public sealed class ServerProcess : IDisposable
 {
     private readonly Process _process;
     private readonly List<string> _lines = [];

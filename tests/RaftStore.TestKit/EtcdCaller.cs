@@ -3,7 +3,7 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using RaftStore.Etcd;
 
-namespace RaftStore.Server.Tests.Etcd;
+namespace RaftStore.TestKit;
 
 /// <summary>Calls a node over gRPC, as etcd's clients do.</summary>
 /// <param name="address">The node.</param>

@@ -1,0 +1,23 @@
+namespace RaftStore.TestKit.Processes;
+
+/// <summary>The paths of the programs that were built with these tests.</summary>
+public static class ServerProgram
+{
+    /// <summary>The checkout.</summary>
+    public static string RepositoryRoot => Repository.Root;
+
+    /// <summary>The <c>dotnet</c> host that runs them.</summary>
+    public static string DotnetPath { get; } = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
+
+    /// <summary><c>raftstore.dll</c>.</summary>
+    public static string DllPath { get; } = Find("raftstore", "raftstore.dll");
+
+    /// <summary><c>kvctl.dll</c>.</summary>
+    public static string KvctlPath { get; } = Find("kvctl", "kvctl.dll");
+
+    private static string Find(string project, string assembly)
+    {
+        string path = Path.Combine(Repository.OutputOf(project), assembly);
+        return File.Exists(path) ? path : throw new FileNotFoundException("A program was not built with these tests.", path);
+    }
+}
