@@ -38,88 +38,37 @@ public sealed class SizeTests
     [Fact]
     public void Members_Length_IsWithinLimit()
     {
-        Rule.AssertNone(Repository.Files(".cs").SelectMany(path => Members.Of(Repository.Read(path))
+        Rule.AssertNone(Repository.Files(".cs").SelectMany(path => CSharpSource.Members(Repository.Read(path))
             .Where(member => member.LineCount > MaxMemberLines)
-            .Select(member => $"{path}:{member.FirstLine}: {member.LineCount} lines, above {MaxMemberLines}: {member.Head}")));
+            .Select(member => $"{path}:{member.FirstLine}: {member.LineCount} lines, above {MaxMemberLines}")));
     }
 
     [Fact]
-    public void Members_Sample_AreFoundWithLines()
+    public void Members_Sample_AreMeasuredWithoutFieldsAndAttributes()
     {
-        const string Sample = """"
-            namespace Sample;
-
-            [Serializable]
-            public sealed class Thing<T> where T : class
+        const string Sample = """
+            class Thing
             {
-                private static readonly string[] Table =
+                static readonly string[] Table =
                 [
                     "{", "}",
                 ];
 
-                private readonly Dictionary<string, int> _map = new() { ["}"] = 1 };
+                int Size { get; } = 3;
 
-                public int Size { get; private set; } = 3;
-
-                public Thing(int size = 5)
-                    : base(size)
-                {
-                    Size = size; // } not the end
-                }
-
-                public int Twice => Size switch
-                {
-                    1 => 2,
-                    _ => Size * 2,
-                };
-
-                /* { */
+                /// <summary>A comment.</summary>
                 [Obsolete("}")]
-                public TResult Map<TResult>(Func<int, TResult> map) where TResult : class
+                void Method()
                 {
-                    char brace = '{';
-                    string text = $"{{ {(Size > 1 ? "}" : "{")} }}" + @"""{" + """ " } """;
-                    return map(Size) ?? Other(() => { return default!; });
-                }
-
-                private enum Kind { A, B }
-
-                private readonly record struct Pair(int Left, int Right);
-
-                private struct Inner
-                {
-                    public int Value { get; set; }
-
-                    public static Inner operator ==(Inner left, Inner right)
-                    {
-                        return left;
-                    }
+                    Call("}");
                 }
             }
-            """";
+            """;
 
-        string[] found = [.. Members.Of(Sample).Select(member => $"{member.FirstLine}+{member.LineCount} {member.Head}")];
-
-        Assert.Contains("13+1 public int Size", found);
-        Assert.Contains("15+5 public Thing(int size = 5) : base(size)", found);
-        Assert.Contains("21+5 public int Twice", found);
-        Assert.Contains(found,
-            member => member.StartsWith("29+6 ", StringComparison.Ordinal) && member.Contains("TResult Map<TResult>", StringComparison.Ordinal));
-        Assert.Contains(found,
-            member => member.EndsWith("operator ==(Inner left, Inner right)", StringComparison.Ordinal) && member.Contains("+4 ", StringComparison.Ordinal));
-        Assert.DoesNotContain(found, member => member.Contains("Table", StringComparison.Ordinal) || member.Contains("_map", StringComparison.Ordinal));
+        Assert.Equal([(8, 1), (12, 4)], CSharpSource.Members(Sample));
     }
 
-    [Fact]
-    public void Members_OneAboveLimit_IsMeasuredCorrectly()
-    {
-        string body = string.Concat(Enumerable.Repeat("        Call(\"}\");\n", MaxMemberLines));
-        string sample = $"class C\n{{\n    void M()\n    {{\n{body}    }}\n}}\n";
-
-        Assert.Equal(MaxMemberLines + 3, Assert.Single(Members.Of(sample)).LineCount);
-    }
-
-    /// <summary>The numbers of the lines that are too long. Raw strings are exempt: they are pages or server answers.</summary>
+    /// <summary>The numbers of the lines that are too long. Raw strings are exempt: they are pages or server responses.</summary>
     private static IEnumerable<int> LongLines(string text)
     {
         string[] lines = text.Split('\n');

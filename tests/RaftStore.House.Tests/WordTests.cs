@@ -28,15 +28,12 @@ public sealed class WordTests
 
     private static readonly Regex Region = new(@"^\s*#region\b", RegexOptions.Multiline);
 
-    private static readonly Regex OpenClass = new(@"^[ \t]*(?:(?:public|internal|private|protected|file|partial)\s+)*class\s+(?<name>\w+)",
-        RegexOptions.Multiline);
-
     [Theory]
     [InlineData("src/RaftStore.Raft/")]
     [InlineData("src/RaftStore.Storage/")]
     [InlineData("src/RaftStore.Kv/")]
     [InlineData("src/RaftStore.Node/")]
-    public void DecidingSources_TimeOfDay_IsNeverUsed(string directory)
+    public void DeterministicProjects_WallClock_IsNeverUsed(string directory)
     {
         string[] files = [.. Repository.Files(".cs").Where(path => path.StartsWith(directory, StringComparison.Ordinal))];
 
@@ -55,7 +52,7 @@ public sealed class WordTests
         => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
             .Except(["src/RaftStore.Storage/Files/PortableFileSystem.cs"]), SwallowsSyncErrors, codeOnly: true));
 
-    // ClientTls needs the callback to learn a client's authority, and TrustAnchors to trust an intermediate one. ClientTlsTests and PeerTlsTests show
+    // ClientTls needs the callback to learn a client's CA, and TrustAnchors to trust an intermediate one. ClientTlsTests and PeerTlsTests show
     // that they refuse foreign, forged, expired and missing certificates.
     [Fact]
     public void Source_SkippedCertificateChecks_AreAbsent()
@@ -67,11 +64,12 @@ public sealed class WordTests
         => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("tests/", StringComparison.Ordinal)), Sleeps, codeOnly: true));
 
     [Fact]
-    public void EveryFile_Regions_AreAbsent() => Rule.AssertNone(Find(Repository.Files(".cs"), Region, codeOnly: true));
+    public void EveryFile_Regions_AreAbsent() => Rule.AssertNone(Find(Repository.Files(".cs"), Region, codeOnly: false));
 
     [Fact]
     public void Source_Classes_AreSealed()
-        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal)), OpenClass, codeOnly: true));
+        => Rule.AssertNone(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
+            .SelectMany(path => CSharpSource.UnsealedClasses(Repository.Read(path)).Select(name => $"{path}: {name}")));
 
     [Theory]
     [InlineData("// TO" + "DO later", true)]
@@ -91,20 +89,21 @@ public sealed class WordTests
     [InlineData("stream.Flush(flushToDisk: true);", true)]
     [InlineData("RandomAccess.FlushToDisk(handle);", true)]
     [InlineData("stream.Flush(); // not Flush(true)", false)]
-    public void HidesSyncErrors_Sample_IsFound(string code, bool swallows) => Assert.Equal(swallows, SwallowsSyncErrors.IsMatch(CSharpText.CodeOf(code)));
+    public void HidesSyncErrors_Sample_IsFound(string code, bool swallows) => Assert.Equal(swallows, SwallowsSyncErrors.IsMatch(CSharpSource.CodeOf(code)));
 
     [Theory]
     [InlineData("handler.ServerCertificateCustomValidationCallback = HttpClientHandler.DangerousAcceptAnyServerCertificateValidator;", true)]
     [InlineData("options.RemoteCertificateValidationCallback = (_, _, _, _) => true;", true)]
     [InlineData("options.CertificateRevocationCheckMode = X509RevocationMode.Online;", false)]
-    public void SkipsCertificates_Sample_IsFound(string code, bool skips) => Assert.Equal(skips, SkipsCertificates.IsMatch(CSharpText.CodeOf(code)));
+    public void SkipsCertificates_Sample_IsFound(string code, bool skips) => Assert.Equal(skips, SkipsCertificates.IsMatch(CSharpSource.CodeOf(code)));
 
     [Theory]
     [InlineData("Thread.Sleep(1);", true)]
     [InlineData("await Task.Delay(10);", true)]
-    [InlineData("// Task.Delay(10) would hope", false)]
+    [InlineData("// Task.Delay(10) in a comment", false)]
     [InlineData("Log(\"Thread.Sleep(1)\");", false)]
-    public void Sleeps_Sample_IsFound(string code, bool sleeps) => Assert.Equal(sleeps, Sleeps.IsMatch(CSharpText.CodeOf(code)));
+    [InlineData("Log($\"Thread.Sleep({1})\");", false)]
+    public void Sleeps_Sample_IsFound(string code, bool sleeps) => Assert.Equal(sleeps, Sleeps.IsMatch(CSharpSource.CodeOf(code)));
 
     [Theory]
     [InlineData("public class Thing", true)]
@@ -112,14 +111,14 @@ public sealed class WordTests
     [InlineData("public sealed class Thing", false)]
     [InlineData("public static class Thing", false)]
     [InlineData("public abstract class Thing", false)]
-    public void OpenClass_Sample_IsFound(string code, bool isOpen) => Assert.Equal(isOpen, OpenClass.IsMatch(code));
+    public void UnsealedClasses_Sample_AreFound(string head, bool isUnsealed) => Assert.Equal(isUnsealed, CSharpSource.UnsealedClasses(head + ";").Any());
 
     private static IEnumerable<string> Find(IEnumerable<string> paths, Regex words, bool codeOnly)
     {
         foreach (string path in paths)
         {
             string text = Repository.Read(path);
-            text = codeOnly ? CSharpText.CodeOf(text) : text;
+            text = codeOnly ? CSharpSource.CodeOf(text) : text;
             foreach (Match match in words.Matches(text))
             {
                 yield return $"{path}:{text.AsSpan(0, match.Index).Count('\n') + 1}: {match.Value.Trim()}";

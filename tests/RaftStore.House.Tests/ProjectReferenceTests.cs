@@ -2,8 +2,8 @@ using RaftStore.House.Tests.Scanning;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>Which project may refer to which. A dependency that is not drawn here needs a decision, not just an edit.</summary>
-public sealed class ArrowTests
+/// <summary>Which project may refer to which. A dependency that is not listed here needs a decision, not just an edit.</summary>
+public sealed class ProjectReferenceTests
 {
     private static readonly Dictionary<string, string[]> Allowed = new(StringComparer.Ordinal)
     {
@@ -24,20 +24,11 @@ public sealed class ArrowTests
     };
 
     [Fact]
-    public void SourceProjects_References_MatchDrawing()
-    {
-        Rule.AssertNone(Repository.Files(".csproj").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
-            .SelectMany(path => Violations(Path.GetFileNameWithoutExtension(path), Repository.Read(path))));
-    }
+    public void SourceProjects_References_AreAllowed() => Rule.AssertNone(SourceProject.All.SelectMany(Violations));
 
     [Fact]
-    public void Drawing_ShowsEverySourceProject()
-    {
-        IEnumerable<string> names = Repository.Files(".csproj").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
-            .Select(path => Path.GetFileNameWithoutExtension(path)!);
-
-        Assert.Equal(Allowed.Keys.Order(StringComparer.Ordinal), names.Order(StringComparer.Ordinal));
-    }
+    public void Allowed_ListsEverySourceProject()
+        => Assert.Equal(Allowed.Keys.Order(StringComparer.Ordinal), SourceProject.All.Select(project => project.Name).Order(StringComparer.Ordinal));
 
     [Fact]
     public void Solution_EveryProject_IsIncluded()
@@ -48,15 +39,14 @@ public sealed class ArrowTests
     }
 
     [Fact]
-    public void Violations_ArrowNotDrawn_IsNamed()
+    public void Violations_ReferenceNotAllowed_IsNamed()
     {
         const string Project = """<Project><ItemGroup><ProjectReference Include="..\RaftStore.Node\RaftStore.Node.csproj" /></ItemGroup></Project>""";
 
-        Assert.Equal(["RaftStore.Kv -> RaftStore.Node"], Violations("RaftStore.Kv", Project));
-        Assert.Empty(Violations("RaftStore.Cluster", Project));
+        Assert.Equal(["RaftStore.Kv -> RaftStore.Node"], Violations(new SourceProject("RaftStore.Kv", Project)));
+        Assert.Empty(Violations(new SourceProject("RaftStore.Cluster", Project)));
     }
 
-    private static IEnumerable<string> Violations(string project, string xml)
-        => Projects.References(xml).Where(reference => !Allowed.GetValueOrDefault(project, []).Contains(reference))
-            .Select(reference => $"{project} -> {reference}");
+    private static IEnumerable<string> Violations(SourceProject project)
+        => project.References.Except(Allowed.GetValueOrDefault(project.Name, [])).Select(reference => $"{project.Name} -> {reference}");
 }
