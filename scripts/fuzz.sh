@@ -32,4 +32,5 @@ for word in "$@"; do
   [[ " ${projects[*],,} " == *" ${word,,} "* ]] || die "$USAGE" "'$word' is not one of ${projects[*]}; see scripts/fuzz.sh --help."
 done
 (($# > 0)) || set -- "${projects[@]}"
-FUZZ_KEEP=$keep FUZZ_INPUTS=$inputs exec "$REPO/scripts/test.sh" "$@" --filter Category=Fuzz
+filter=$(printf '|FullyQualifiedName~RaftStore.%s.Tests.' "$@")
+FUZZ_KEEP=$keep FUZZ_INPUTS=$inputs exec "$REPO/scripts/test.sh" --filter "Category=Fuzz&(${filter#|})"

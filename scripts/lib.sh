@@ -36,6 +36,30 @@ require_dotnet() {
 # Builds quietly. The compiler takes a third less time if the runtime does not profile it.
 dotnet_build() { DOTNET_TieredPGO=0 dotnet build -v quiet -nologo "$@"; }
 
+# Runs a "dotnet test" command on the solution, and prints the total last. Fails if a test failed, a test process crashed, or no test
+# passed. Without a filter, it also fails if a project ran no test.
+with_test_total() {
+  local trx=$BUILD_DIR/test-results/all.trx code=0 project total=0 executed=0 passed=0
+  require_dotnet
+  rm -rf "${trx%/*}"
+  (cd "$REPO" && "$@" --logger "trx;LogFileName=${trx##*/}" --results-directory "${trx%/*}") || code=1
+  if [[ -r $trx && $(grep '<Counters ' "$trx") =~ total=\"([0-9]+)\"\ executed=\"([0-9]+)\"\ passed=\"([0-9]+)\" ]]; then
+    total=${BASH_REMATCH[1]} executed=${BASH_REMATCH[2]} passed=${BASH_REMATCH[3]}
+    echo "Slowest tests:"
+    sed -nE 's/.*<UnitTestResult .* testName="([^"]*)".* duration="([0-9:]+)\.([0-9]).*/\2.\3  \1/p' "$trx" | sort -r | sed -n 1,10p
+    for project in "$REPO"/tests/*.Tests/*.csproj; do
+      project=$(basename "$project" .csproj)
+      if [[ $* != *--filter* ]] && ! grep -qF "/$project.dll\"" "$trx"; then
+        echo "$project ran no test."
+        code=1
+      fi
+    done
+  fi
+
+  echo "$passed passed, $((executed - passed)) failed, $((total - executed)) skipped"
+  ((code == 0 && passed > 0 && passed == executed))
+}
+
 # Fails, and says what to do, if a source file is not formatted.
 check_format() {
   # By folder it takes a third of the time that the solution takes. Then the generated files must be left out.

@@ -6,3 +6,6 @@ using Xunit.v3;
 
 // Linux only, like the server.
 [assembly: SupportedOSPlatform("linux")]
+
+// Every test starts real processes.
+[assembly: Trait("Speed", "Slow")]

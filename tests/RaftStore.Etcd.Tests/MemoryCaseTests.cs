@@ -5,7 +5,6 @@ using static RaftStore.Server.Tests.Etcd.EtcdCaller;
 namespace RaftStore.Etcd.Tests;
 
 /// <summary>Requests that once ran a node out of memory or deposed a leader, on real processes with a heap limit of 256 MiB: a quota of 96 MiB.</summary>
-[Trait("Speed", "Slow")]
 public sealed class MemoryCaseTests : IDisposable
 {
     private static readonly string[] Runner = ["env", "DOTNET_GCHeapHardLimit=0x10000000"];

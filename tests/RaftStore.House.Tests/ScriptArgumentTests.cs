@@ -15,7 +15,6 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("bench.sh", "--quick", "--clients", "1,,2")]
     [InlineData("check.sh", "quick")]
     [InlineData("test.sh", "Nosuch")]
-    [InlineData("test.sh", "Storage", "Nosuch")]
     [InlineData("fuzz.sh", "5", "Nosuch")]
     [InlineData("fuzz.sh", "many")]
     [InlineData("mutants.sh", "nosuch")]

@@ -4,6 +4,7 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Raft.Tests.Fuzzing;
 
 [Trait("Category", "Fuzz")]
+[Trait("Speed", "Slow")]
 public sealed class CodecFuzzTests
 {
     [Fact]

@@ -16,6 +16,7 @@ namespace RaftStore.Server.Tests.Fuzzing;
 
 /// <summary>Random input from strangers: requests, bodies, cursors, DNS answers, bytes on the peer port.</summary>
 [Trait("Category", "Fuzz")]
+[Trait("Speed", "Slow")]
 public sealed class RequestFuzzTests
 {
     [Fact]
