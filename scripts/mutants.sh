@@ -47,4 +47,4 @@ build_mutants() {
 check_arguments "$@"
 require_dotnet
 with_build_lock build_mutants
-exec dotnet "$tool/bin/Release/net10.0/RaftStore.Mutants.dll" hunt "$@"
+exec dotnet "$tool/bin/Release/net10.0/RaftStore.Mutants.dll" run "$@"

@@ -2,7 +2,7 @@ using System.Runtime.Versioning;
 using Xunit.v3;
 
 // Each test has its own cluster and mostly waits: for processes, elections and timers. So three classes at a time are not too many for two cores. The
-// collection "Alone" runs after all others.
+// collection "Exclusive" runs after all others.
 [assembly: Parallelization(MaxThreads = 3)]
 
 // Linux only, like the server.

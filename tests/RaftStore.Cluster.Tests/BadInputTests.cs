@@ -5,7 +5,7 @@ using System.Text;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Strangers and oversize requests change nothing.</summary>
+/// <summary>Foreign nodes and oversize requests change nothing.</summary>
 public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture<BadInputTests.Fixture>
 {
     [Fact]
@@ -56,8 +56,8 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
         long term = await cluster.TermAsync();
         string peer = $"127.0.0.1:{Ports.Next()}";
 
-        // It claims to be founding a cluster with two of the nodes, which belong to another one.
-        using var stranger = ServerProcess.Start(
+        // It claims to be bootstrapping a cluster with two of the nodes, which belong to another one.
+        using var foreign = ServerProcess.Start(
         [
             "--name", "n9", "--data", Path.Combine(cluster.Directory, "n9"), "--listen", $"http://127.0.0.1:{Ports.Next()}", "--peer-listen", peer,
             "--cluster", $"n9={peer},{cluster.InitialMembers}",
@@ -123,8 +123,8 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
         string head = string.Create(CultureInfo.InvariantCulture,
             $"PUT /v1/kv/big HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nContent-Length: {body.Length}\r\n\r\n");
         await socket.SendAsync(Encoding.ASCII.GetBytes(head));
-        byte[] answer = new byte[4096];
-        Task<int> answered = socket.ReceiveAsync(answer);
+        byte[] response = new byte[4096];
+        Task<int> answered = socket.ReceiveAsync(response);
         long sent = 0;
         try
         {
@@ -135,10 +135,10 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
         }
         catch (SocketException)
         {
-            // The node stopped listening; its answer has been received or is on its way.
+            // The node stopped listening; its response has been received or is on its way.
         }
 
-        string text = Encoding.ASCII.GetString(answer, 0, await answered);
+        string text = Encoding.ASCII.GetString(response, 0, await answered);
         return (text.Split('\r')[0], sent);
     }
 

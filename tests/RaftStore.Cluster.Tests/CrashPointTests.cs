@@ -87,12 +87,12 @@ public sealed class CrashPointTests
         // Long, so that a few of them trigger a snapshot.
         string whole = value + new string('x', 8 << 10);
         long begun = history.Begin();
-        Answer answer = await node.Http.PutAsync(Name(key), whole);
-        if (answer.Outcome == Outcome.Done)
+        NodeResponse response = await node.Http.PutAsync(Name(key), whole);
+        if (response.Outcome == Outcome.Done)
         {
-            history.WriteAcknowledged(Name(key), whole, answer.Revision, begun);
+            history.WriteAcknowledged(Name(key), whole, response.Revision, begun);
         }
-        else if (answer.Outcome == Outcome.Unknown)
+        else if (response.Outcome == Outcome.Unknown)
         {
             history.WriteUnknown(Name(key), whole);
         }
@@ -103,10 +103,10 @@ public sealed class CrashPointTests
         for (int key = 0; key < Keys; key++)
         {
             long begun = history.Begin();
-            Answer answer = await node.Http.GetAsync(Name(key));
-            if (answer.Outcome == Outcome.Done)
+            NodeResponse response = await node.Http.GetAsync(Name(key));
+            if (response.Outcome == Outcome.Done)
             {
-                history.ReadCompleted(Name(key), answer.Value, answer.ModRevision, answer.Revision, begun);
+                history.ReadCompleted(Name(key), response.Value, response.ModRevision, response.Revision, begun);
             }
         }
     }

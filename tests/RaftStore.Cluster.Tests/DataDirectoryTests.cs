@@ -178,10 +178,10 @@ public sealed class DataDirectoryTests
         byte[] wanted = Encoding.UTF8.GetBytes(text);
         foreach (string file in Directory.EnumerateFiles(directory).Order(StringComparer.Ordinal))
         {
-            int place = File.ReadAllBytes(file).AsSpan().IndexOf(wanted);
-            if (place >= 0)
+            int offset = File.ReadAllBytes(file).AsSpan().IndexOf(wanted);
+            if (offset >= 0)
             {
-                return (file, place);
+                return (file, offset);
             }
         }
 

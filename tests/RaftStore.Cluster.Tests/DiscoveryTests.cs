@@ -81,8 +81,8 @@ public sealed class DiscoveryTests
         }
 
         await AllReadyAsync(cluster, after);
-        Answer answer = await after[2].Http.GetAsync("k");
-        Assert.Equal("kept", answer.Value);
+        NodeResponse response = await after[2].Http.GetAsync("k");
+        Assert.Equal("kept", response.Value);
         foreach (DiscoveringNode node in after)
         {
             await cluster.HoldsAsync($"the members know where {node.Name} is",
@@ -162,7 +162,7 @@ public sealed class DiscoveryTests
         }
     }
 
-    /// <summary>A node with its own address, which gets a DNS name instead of a list of founders.</summary>
+    /// <summary>A node with its own address, which gets a DNS name instead of a list of initial members.</summary>
     private sealed class DiscoveringNode : IDisposable
     {
         private readonly string[] _arguments;

@@ -37,13 +37,13 @@ public sealed class FailoverTests
 
         paused.Pause();
         TestNode next = await cluster.LeaderAsync(otherThan: paused);
-        Answer written = await cluster.PutAsync(next, "k", "during the pause");
+        NodeResponse written = await cluster.PutAsync(next, "k", "during the pause");
         // Sent while the leader is paused, so that it is the first thing it sees when it wakes up.
-        Task<Answer> asked = paused.Http.GetAsync("k");
+        Task<NodeResponse> asked = paused.Http.GetAsync("k");
         paused.Resume();
-        Answer answer = await asked;
+        NodeResponse response = await asked;
 
-        Assert.True(answer.Outcome != Outcome.Done || (answer.Value == "during the pause" && answer.Revision >= written.Revision), $"{answer}");
+        Assert.True(response.Outcome != Outcome.Done || (response.Value == "during the pause" && response.Revision >= written.Revision), $"{response}");
         Assert.Equal("during the pause", (await cluster.GetAsync(paused, "k")).Value);
         await cluster.HoldsAsync($"{paused.Name} follows", async () =>
             await paused.Http.JsonAsync("/v1/status") is { } status && status.GetProperty("role").GetString() == "follower");
@@ -68,13 +68,13 @@ public sealed class FailoverTests
 
         await cluster.HoldsAsync("a write is refused as not applied",
             async () => await left.Http.PutAsync("k", "lost") is { Outcome: Outcome.NotApplied, Status: 503 });
-        Answer read = await left.Http.GetAsync("k");
-        Answer stale = await left.Http.GetAsync("k", "stale");
+        NodeResponse read = await left.Http.GetAsync("k");
+        NodeResponse stale = await left.Http.GetAsync("k", "stale");
 
         Assert.NotEqual(Outcome.Done, read.Outcome);
         Assert.Equal((200, "v"), (stale.Status, stale.Value));
 
-        // After a start, it does not know whether the others have turned on the checks of rights. That matters once there are users.
+        // After a start, it does not know whether the others have turned on the permission checks. That matters once there are users.
         left.Kill();
         left.Start();
         await cluster.HoldsAsync("it looks for a leader in vain",
@@ -100,7 +100,7 @@ public sealed class FailoverTests
             follower.Kill();
         }
 
-        Answer write = await leader.Http.PutAsync("k", "alone");
+        NodeResponse write = await leader.Http.PutAsync("k", "alone");
         Assert.NotEqual(Outcome.Done, write.Outcome);
         await cluster.HoldsAsync("it gives up leading", async () =>
             await leader.Http.JsonAsync("/v1/status") is { } status && status.GetProperty("role").GetString() != "leader");

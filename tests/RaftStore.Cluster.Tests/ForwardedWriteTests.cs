@@ -4,9 +4,9 @@ namespace RaftStore.Cluster.Tests;
 public sealed class ForwardedWriteTests
 {
     [Fact]
-    public async Task Answers_LostOnTheWay_AreSentAgain()
+    public async Task Responses_LostOnTheWay_AreSentAgain()
     {
-        // With long elections and a long deadline, a write whose answer is lost for good would take minutes and end in 504.
+        // With long elections and a long deadline, a write whose response is lost for good would take minutes and end in 504.
         using TestCluster cluster = await TestCluster.StartAsync(
             3, "--enable-fault-injection", "--request-timeout", "5m", "--election-timeout-lower", "5s", "--election-timeout-upper", "6s");
         TestNode leader = await cluster.LeaderAsync();
@@ -22,11 +22,11 @@ public sealed class ForwardedWriteTests
         Assert.All(writes, write => Assert.False(write.IsCompleted));
         Assert.Equal(200, (await leader.Http.SendJsonAsync(HttpMethod.Delete, "/v1/faults", null)).Status);
 
-        foreach (HttpResponseMessage answer in await Task.WhenAll(writes).WaitAsync(TimeSpan.FromMinutes(1)))
+        foreach (HttpResponseMessage response in await Task.WhenAll(writes).WaitAsync(TimeSpan.FromMinutes(1)))
         {
-            using (answer)
+            using (response)
             {
-                Assert.True(answer.IsSuccessStatusCode, $"{answer}\n{cluster.Logs}");
+                Assert.True(response.IsSuccessStatusCode, $"{response}\n{cluster.Logs}");
             }
         }
     }

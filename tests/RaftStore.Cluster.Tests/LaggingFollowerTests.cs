@@ -130,8 +130,8 @@ public sealed class LaggingFollowerTests
         Assert.Equal("before", (await follower.Http.GetAsync("first", "stale")).Value);
         for (int key = 0; key < Math.Min(written, 40); key++)
         {
-            Answer leaders = await cluster.GetAsync(others[1], $"k{key}");
-            Answer own = await follower.Http.GetAsync($"k{key}", "stale");
+            NodeResponse leaders = await cluster.GetAsync(others[1], $"k{key}");
+            NodeResponse own = await follower.Http.GetAsync($"k{key}", "stale");
             Assert.Equal((leaders.ModRevision, leaders.Value), (own.ModRevision, own.Value));
         }
     }

@@ -15,7 +15,7 @@ namespace RaftStore.Cluster.Tests;
 /// <summary>A few small commands that touch very many keys.</summary>
 /// <remarks><c>MANY_KEYS</c> (100,000) is their number. A million keep a leader busy for seconds; without the time limit on applying, another node would be
 /// elected. They are written to the disks before the nodes start, because a million puts would take minutes.</remarks>
-[Collection(AloneCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 public sealed class ManyKeysTests
 {
     private const int KeysOfGroup = 10_000;
@@ -46,8 +46,8 @@ public sealed class ManyKeysTests
         using HttpClient http = new() { Timeout = TimeSpan.FromMinutes(5) };
         int[] statuses = await Task.WhenAll(Enumerable.Range(0, groups).Select(async group =>
         {
-            using HttpResponseMessage answer = await http.DeleteAsync($"{leader.ClientAddress}/v1/kv?prefix={PrefixOf(group)}");
-            return (int)answer.StatusCode;
+            using HttpResponseMessage response = await http.DeleteAsync($"{leader.ClientAddress}/v1/kv?prefix={PrefixOf(group)}");
+            return (int)response.StatusCode;
         }));
 
         Assert.All(statuses, status => Assert.Equal(200, status));

@@ -99,7 +99,7 @@ public sealed class MembershipTests
     public async Task Member_AtAWrongAddress_IsNotAdded()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);
-        using TestCluster stranger = await TestCluster.StartAsync(1);
+        using TestCluster foreign = await TestCluster.StartAsync(1);
         NodeClient asked = cluster.Nodes[0].Http;
         int silent = Ports.Next();
 
@@ -108,7 +108,7 @@ public sealed class MembershipTests
         Assert.Contains("urn:raftstore:error:member-unreachable", body, StringComparison.Ordinal);
         Assert.Contains($"127.0.0.1:{silent}", body, StringComparison.Ordinal);
 
-        (status, body) = await asked.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members", $$"""{"name":"n4","peer":"{{stranger.Nodes[0].PeerAddress}}"}""");
+        (status, body) = await asked.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members", $$"""{"name":"n4","peer":"{{foreign.Nodes[0].PeerAddress}}"}""");
         Assert.Equal(409, status);
         Assert.Contains("of cluster ", body, StringComparison.Ordinal);
 
@@ -116,7 +116,7 @@ public sealed class MembershipTests
         TestNode down = (await cluster.FollowersAsync())[0];
         asked = cluster.Nodes.First(node => node != down).Http;
         down.Kill();
-        (status, body) = await asked.SendJsonAsync(HttpMethod.Patch, $"/v1/cluster/members/{down.Name}", $$"""{"peer":"{{stranger.Nodes[0].PeerAddress}}"}""");
+        (status, body) = await asked.SendJsonAsync(HttpMethod.Patch, $"/v1/cluster/members/{down.Name}", $$"""{"peer":"{{foreign.Nodes[0].PeerAddress}}"}""");
         Assert.Equal(409, status);
         Assert.Equal(200, (await asked.SendJsonAsync(HttpMethod.Patch, $"/v1/cluster/members/{down.Name}", $$"""{"peer":"127.0.0.1:{{silent}}"}""")).Status);
 
@@ -167,7 +167,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task Leader_AskedToStop_HandsOverFirst()
+    public async Task Leader_AskedToStop_TransfersLeadershipFirst()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);
         TestNode leader = await cluster.LeaderAsync();

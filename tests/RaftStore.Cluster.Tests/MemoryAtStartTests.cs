@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Tests;
 
 /// <summary>Restarts a node whose state fills its quota, so that a second copy would not fit. <c>MEMORY_FULL=1</c> tries it with a
 /// gibibyte.</summary>
-[Collection(AloneCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 public sealed class MemoryAtStartTests(ITestOutputHelper output)
 {
     private const int ValueBytes = 1_000_000;

@@ -4,7 +4,7 @@ using RaftStore.Cluster.Tests.Harness;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Nodes with less memory than their data need.</summary>
-[Collection(AloneCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 public sealed class MemoryTests
 {
     private const int ValueBytes = 1_000_000;
@@ -32,7 +32,7 @@ public sealed class MemoryTests
         await cluster.HoldsAsync("nothing but refusals", async () => await load.WriteAsync(cluster, 8) == 0, Deadline);
 
         Assert.Equal(100, load.Acknowledged.Count);
-        Assert.All(load.Refused, answer => Assert.True(answer.Status == 507 && answer.Body.Contains("--max-memory", StringComparison.Ordinal), $"{answer}"));
+        Assert.All(load.Refused, response => Assert.True(response.Status == 507 && response.Body.Contains("--max-memory", StringComparison.Ordinal), $"{response}"));
         Assert.Equal(256 << 20, (await poor.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").GetProperty("limitBytes").GetInt64());
         await load.IsReadAsync(cluster, poor);
 
@@ -69,8 +69,8 @@ public sealed class MemoryTests
 
         public List<string> Acknowledged { get; } = [];
 
-        /// <summary>The answers to writes that were certainly not applied.</summary>
-        public List<Answer> Refused { get; } = [];
+        /// <summary>The responses to writes that were certainly not applied.</summary>
+        public List<NodeResponse> Refused { get; } = [];
 
         /// <summary>Writes several values at a time, through each node in turn.</summary>
         /// <returns>How many were not refused.</returns>
@@ -78,10 +78,10 @@ public sealed class MemoryTests
         {
             TestNode[] asked = [.. cluster.Nodes];
             string[] keys = [.. Enumerable.Range(_begun, count).Select(number => string.Create(CultureInfo.InvariantCulture, $"fill/{number}"))];
-            Answer[] answers = await Task.WhenAll(keys.Select((key, place) => asked[(_begun + place) % asked.Length].Http.PutAsync(key, key + _value)));
+            NodeResponse[] responses = await Task.WhenAll(keys.Select((key, i) => asked[(_begun + i) % asked.Length].Http.PutAsync(key, key + _value)));
             _begun += count;
-            Acknowledged.AddRange(keys.Where((_, place) => answers[place].Outcome == Outcome.Done));
-            Answer[] refused = [.. answers.Where(answer => answer.Outcome == Outcome.NotApplied)];
+            Acknowledged.AddRange(keys.Where((_, i) => responses[i].Outcome == Outcome.Done));
+            NodeResponse[] refused = [.. responses.Where(response => response.Outcome == Outcome.NotApplied)];
             Refused.AddRange(refused);
             return count - refused.Length;
         }

@@ -4,7 +4,7 @@ using RaftStore.Cluster.Tests.Harness;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Far more writes than the nodes can hold: the rest is refused, the leader stays, and everything recovers.</summary>
-[Collection(AloneCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 public sealed class OverloadTests
 {
     private const int ValueBytes = 1_000_000;
@@ -71,22 +71,22 @@ public sealed class OverloadTests
 
         for (int number = 0; number < ends.Length; number++)
         {
-            Answer read = await cluster.GetAsync(cluster.Nodes[number % 3], ends[number].Key);
+            NodeResponse read = await cluster.GetAsync(cluster.Nodes[number % 3], ends[number].Key);
             Assert.Equal(ends[number].Status == 200 ? ValueBytes : null, read.Value?.Length);
         }
     }
 
     private static async Task<(string Key, int Status)> PutAsync(HttpClient http, TestNode node, string key, byte[] value)
     {
-        using HttpResponseMessage answer = await http.PutAsync($"{node.ClientAddress}/v1/kv/{Uri.EscapeDataString(key)}", new ByteArrayContent(value));
-        if (!answer.IsSuccessStatusCode)
+        using HttpResponseMessage response = await http.PutAsync($"{node.ClientAddress}/v1/kv/{Uri.EscapeDataString(key)}", new ByteArrayContent(value));
+        if (!response.IsSuccessStatusCode)
         {
-            string body = await answer.Content.ReadAsStringAsync();
+            string body = await response.Content.ReadAsStringAsync();
             Assert.Contains("\"outcome\":\"not-applied\"", body, StringComparison.Ordinal);
-            Assert.True(answer.Headers.Contains("Retry-After"), body);
+            Assert.True(response.Headers.Contains("Retry-After"), body);
         }
 
-        return (key, (int)answer.StatusCode);
+        return (key, (int)response.StatusCode);
     }
 
     private static async Task<long> MetricAsync(HttpClient http, TestNode node, string name)

@@ -24,18 +24,18 @@ public sealed class PeerPortTests
         for (uint target = 1; target <= 3; target++)
         {
             TestNode node = cluster.Nodes[(int)target - 1];
-            using PeerIntruder stranger = await PeerIntruder.ConnectAsync(node, target, id, 77, "nobody", PeerIntruder.Control);
+            using RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(node, target, id, 77, "nobody", RawPeerConnection.Control);
             uint other = (target % 3) + 1;
-            using PeerIntruder pretender = await PeerIntruder.ConnectAsync(node, target, id, other, $"n{other}", PeerIntruder.Control);
+            using RawPeerConnection impostor = await RawPeerConnection.ConnectAsync(node, target, id, other, $"n{other}", RawPeerConnection.Control);
             foreach (long named in (long[])[HighestTerm, term + 1, term])
             {
-                await stranger.SendAsync(VoteRequest, named, 1L << 50, term);
-                await stranger.SendAsync(Heartbeat, named, 0, 1, -1, 0, 0);
-                await stranger.SendAsync(TimeoutNow, named);
+                await nonMember.SendAsync(VoteRequest, named, 1L << 50, term);
+                await nonMember.SendAsync(Heartbeat, named, 0, 1, -1, 0, 0);
+                await nonMember.SendAsync(TimeoutNow, named);
             }
 
-            await pretender.SendAsync(VoteRequest, HighestTerm, 1L << 50, term);
-            await pretender.SendAsync(Heartbeat, HighestTerm, 0, 1, -1, 0, 0);
+            await impostor.SendAsync(VoteRequest, HighestTerm, 1L << 50, term);
+            await impostor.SendAsync(Heartbeat, HighestTerm, 0, 1, -1, 0, 0);
         }
 
         for (int i = 0; i < 30; i++)
@@ -61,15 +61,15 @@ public sealed class PeerPortTests
         await cluster.AllReadyAsync();
         ulong id = await ClusterIdAsync(node);
         long before = await HeapBytesAsync(node);
-        List<PeerIntruder> strangers = [];
+        List<RawPeerConnection> nonMembers = [];
         try
         {
             for (uint i = 0; i < 45; i++)
             {
-                byte channel = (byte)(PeerIntruder.Control + (i % 3));
-                PeerIntruder stranger = await PeerIntruder.ConnectAsync(node, 1, id, 100 + (i / 3), $"nobody{i / 3}", channel);
-                strangers.Add(stranger);
-                await stranger.AnnounceAsync(channel == PeerIntruder.Bulk ? 16 << 20 : 4 << 20);
+                byte channel = (byte)(RawPeerConnection.Control + (i % 3));
+                RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(node, 1, id, 100 + (i / 3), $"nobody{i / 3}", channel);
+                nonMembers.Add(nonMember);
+                await nonMember.AnnounceAsync(channel == RawPeerConnection.Bulk ? 16 << 20 : 4 << 20);
             }
 
             await cluster.PutAsync(node, "k", "v");
@@ -77,7 +77,7 @@ public sealed class PeerPortTests
         }
         finally
         {
-            strangers.ForEach(stranger => stranger.Dispose());
+            nonMembers.ForEach(nonMember => nonMember.Dispose());
         }
 
         Assert.True(node.IsRunning, node.Output);

@@ -89,7 +89,7 @@ public sealed class ReadsInFlightTests
         await load.DoneAsync(60);
         await load.StopAsync();
         await load.CheckAsync();
-        Assert.True(moved > 0, $"leadership was never handed over\n{cluster.Logs}");
+        Assert.True(moved > 0, $"leadership was never transferred\n{cluster.Logs}");
     }
 
     private static async Task WriteAsync(TestCluster cluster, TestNode node, AcknowledgedHistory history, string value)
@@ -99,29 +99,29 @@ public sealed class ReadsInFlightTests
             // Each attempt has its own value, because one with an unknown outcome may have been applied.
             string attempt = $"{value}.{Guid.NewGuid():n}";
             long begun = history.Begin();
-            Answer answer = await node.Http.PutAsync(Key, attempt);
-            if (answer.Outcome == Outcome.Unknown)
+            NodeResponse response = await node.Http.PutAsync(Key, attempt);
+            if (response.Outcome == Outcome.Unknown)
             {
                 history.WriteUnknown(Key, attempt);
             }
-            else if (answer.Outcome == Outcome.Done)
+            else if (response.Outcome == Outcome.Done)
             {
-                history.WriteAcknowledged(Key, attempt, answer.Revision, begun);
+                history.WriteAcknowledged(Key, attempt, response.Revision, begun);
             }
 
-            return answer.Outcome == Outcome.Done;
+            return response.Outcome == Outcome.Done;
         }, Deadline);
     }
 
     private static async Task<bool> ReadAsync(TestNode node, AcknowledgedHistory history)
     {
         long begun = history.Begin();
-        Answer answer = await node.Http.GetAsync(Key);
-        if (answer.Outcome == Outcome.Done)
+        NodeResponse response = await node.Http.GetAsync(Key);
+        if (response.Outcome == Outcome.Done)
         {
-            history.ReadCompleted(Key, answer.Value, answer.ModRevision, answer.Revision, begun);
+            history.ReadCompleted(Key, response.Value, response.ModRevision, response.Revision, begun);
         }
 
-        return answer.Outcome == Outcome.Done;
+        return response.Outcome == Outcome.Done;
     }
 }

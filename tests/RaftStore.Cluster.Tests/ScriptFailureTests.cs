@@ -75,7 +75,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     [Fact]
     public async Task Up_Interrupted_StopsTheNodesThatItStarted()
     {
-        // Three of five founders never form a cluster, so the script is still waiting for them when it is interrupted.
+        // Three of five initial members never form a cluster, so the script is still waiting for them when it is interrupted.
         Directory.CreateDirectory(_directory);
         await File.WriteAllTextAsync(Path.Combine(_directory, "cluster.conf"), $"3 {_basePort} 5\n");
         using Process process = Start(_basePort, ["up"]);

@@ -5,8 +5,8 @@ using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Clients that send requests but do not read the answers.</summary>
-[Collection(AloneCollection.Name)]
+/// <summary>Clients that send requests but do not read the responses.</summary>
+[Collection(ExclusiveCollection.Name)]
 public sealed class SlowClientLimiterTests
 {
     private const int ValueBytes = 100_000;
@@ -28,7 +28,7 @@ public sealed class SlowClientLimiterTests
             await cluster.PutAsync(node, $"long/{number}", new string('l', ValueBytes));
         }
 
-        // Far more answers than the kernel can buffer for the node.
+        // Far more responses than the kernel can buffer for the node.
         byte[] requests = Encoding.ASCII.GetBytes(string.Concat(Enumerable.Repeat($"GET {target} HTTP/1.1\r\nHost: localhost\r\n\r\n", 400)));
         List<Socket> clients = [];
         try

@@ -4,7 +4,7 @@ using RaftStore.Cluster.Tests.Harness;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Disks that are slow, or hang.</summary>
-[Collection(AloneCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 public sealed class SlowDiskTests
 {
     private const int DiskBytesPerSecond = 8_000_000;
@@ -15,7 +15,7 @@ public sealed class SlowDiskTests
     private const int HangMs = 600_000;
 
     [Fact]
-    public async Task FollowersDisk_Hangs_ItStillAnswersReadsAndWrites()
+    public async Task FollowersDisk_Hangs_ItStillServesReadsAndWrites()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection");
         TestNode follower = (await cluster.FollowersAsync())[0];
@@ -60,8 +60,8 @@ public sealed class SlowDiskTests
         int written = 0;
         for (; await TestCluster.StatusNumberAsync(node, "snapshotIndex") == 0; written++)
         {
-            Answer answer = await node.Http.PutAsync("small", string.Create(CultureInfo.InvariantCulture, $"{written}"));
-            Assert.True(answer.Outcome == Outcome.Done, $"write {written}: {answer}\n{node.Output}");
+            NodeResponse response = await node.Http.PutAsync("small", string.Create(CultureInfo.InvariantCulture, $"{written}"));
+            Assert.True(response.Outcome == Outcome.Done, $"write {written}: {response}\n{node.Output}");
         }
 
         Assert.True(written > 0, "the snapshot was complete before any other write");

@@ -39,7 +39,7 @@ public sealed class SnapshotTests
             ["--name", "r1", "--data", data, "--listen", node.Address, "--peer-listen", $"127.0.0.1:{Ports.Next()}"]);
         await cluster.HoldsAsync("the restored node is ready", node.IsReadyAsync);
 
-        Answer read = await node.GetAsync("k");
+        NodeResponse read = await node.GetAsync("k");
         Assert.Equal(revisions.FindLast(one => one <= revision), read.ModRevision);
         Assert.Equal(revisions.IndexOf(read.ModRevision).ToString(CultureInfo.InvariantCulture), read.Value);
         Assert.InRange(read.Revision, revision + 1_000_000_000, long.MaxValue);

@@ -30,14 +30,14 @@ public sealed class StalledClientTests
     public async Task PeerPort_OtherProtocol_IsClosed(string sent)
     {
         using TestCluster cluster = await TestCluster.StartAsync(1);
-        using Socket stranger = await ConnectAsync(cluster.Nodes[0].PeerPort, sent);
+        using Socket socket = await ConnectAsync(cluster.Nodes[0].PeerPort, sent);
 
         using CancellationTokenSource deadline = new(Eventually.Deadline);
-        while (await stranger.ReceiveAsync(new byte[1024], deadline.Token) > 0)
+        while (await socket.ReceiveAsync(new byte[1024], deadline.Token) > 0)
         {
         }
 
-        await cluster.HoldsAsync("it is logged", () => Task.FromResult(cluster.Logs.Contains($"{stranger.LocalEndPoint}", StringComparison.Ordinal)));
+        await cluster.HoldsAsync("it is logged", () => Task.FromResult(cluster.Logs.Contains($"{socket.LocalEndPoint}", StringComparison.Ordinal)));
     }
 
     private static async Task<Socket> ConnectAsync(int port, string sent)

@@ -7,7 +7,7 @@ using RaftStore.Cluster.Tests.Harness;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Clients that start requests and never finish them.</summary>
-[Collection(AloneCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 public sealed class UnfinishedBodiesTests
 {
     [Theory]

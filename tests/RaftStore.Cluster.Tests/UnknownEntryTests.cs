@@ -18,14 +18,14 @@ public sealed class UnknownEntryTests
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "before", "v");
         Assert.Equal(0, await node.StopAsync());
-        long place = AppendTo(node.DataPath, [0xEE, 0xEE, 0xEE, 0xEE], clusterTimeMs: null);
+        long index = AppendTo(node.DataPath, [0xEE, 0xEE, 0xEE, 0xEE], clusterTimeMs: null);
 
         for (int start = 0; start < 2; start++)
         {
             node.Start();
             Assert.Equal(5, await node.Process.ExitCodeAsync(TimeSpan.FromMinutes(2)));
             string lastLine = LastLine(node);
-            Assert.Contains($"Entry {place} of term 1 cannot be applied", lastLine, StringComparison.Ordinal);
+            Assert.Contains($"Entry {index} of term 1 cannot be applied", lastLine, StringComparison.Ordinal);
             Assert.Contains("newer version", lastLine, StringComparison.Ordinal);
         }
 
@@ -58,15 +58,15 @@ public sealed class UnknownEntryTests
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "before", "v");
         Assert.Equal(0, await node.StopAsync());
-        long place = AppendTo(node.DataPath, [0xEE, 0xEE, 0xEE, 0xEE], clusterTimeMs: null);
+        long index = AppendTo(node.DataPath, [0xEE, 0xEE, 0xEE, 0xEE], clusterTimeMs: null);
         AppendTo(node.DataPath, PutCommand.Encode("after\n"u8, "secret"u8), clusterTimeMs: null);
 
-        Assert.Contains($"--before-entry {place} ", await RecoverAsync(5), StringComparison.Ordinal);
-        Assert.Contains($"up to {place + 1}", await RecoverAsync(2, "--before-entry", "0"), StringComparison.Ordinal);
-        string report = await RecoverAsync(0, "--before-entry", $"{place}");
+        Assert.Contains($"--before-entry {index} ", await RecoverAsync(5), StringComparison.Ordinal);
+        Assert.Contains($"up to {index + 1}", await RecoverAsync(2, "--before-entry", "0"), StringComparison.Ordinal);
+        string report = await RecoverAsync(0, "--before-entry", $"{index}");
 
-        Assert.Contains($"Given up: entries {place} to {place + 1}, with 1 request of clients", report, StringComparison.Ordinal);
-        Assert.Contains($"entry {place + 1} of term 1: Put after%0A\n", report, StringComparison.Ordinal);
+        Assert.Contains($"Given up: entries {index} to {index + 1}, with 1 request of clients", report, StringComparison.Ordinal);
+        Assert.Contains($"entry {index + 1} of term 1: Put after%0A\n", report, StringComparison.Ordinal);
         Assert.Contains("EE-EE-EE-EE", Entries(Assert.Single(Directory.GetDirectories(node.DataPath, "before-*"))));
         node.Start();
         Assert.Equal("v", (await cluster.GetAsync(node, "before")).Value);

@@ -35,9 +35,9 @@ public sealed class ClientLibraryTests
 
         TaskCompletionSource<string> seen = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using CancellationTokenSource end = new();
-        Task watching = client.WatchRangeAsync("foo/", answer =>
+        Task watching = client.WatchRangeAsync("foo/", response =>
         {
-            foreach (Mvccpb.Event change in answer.Events)
+            foreach (Mvccpb.Event change in response.Events)
             {
                 seen.TrySetResult(change.Kv.Value.ToStringUtf8());
             }

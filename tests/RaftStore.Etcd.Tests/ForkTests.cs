@@ -58,9 +58,9 @@ public sealed class ForkTests
         await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
         node.Kill();
 
-        string said = await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", $"n1.store.test:{node.PeerPort}");
+        string printed = await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", $"n1.store.test:{node.PeerPort}");
 
-        string flags = said.Split("start it:  raftstore ")[1].Split('\n')[0];
+        string flags = printed.Split("start it:  raftstore ")[1].Split('\n')[0];
         using ServerProcess process = ServerProcess.Start([.. flags.Split(' '), "--listen", node.ClientAddress]);
         await Eventually.HoldsAsync("it is ready", node.Http.IsReadyAsync, () => process.Output);
     }
@@ -110,10 +110,10 @@ public sealed class ForkTests
         await File.WriteAllTextAsync(
             token, (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "a long password" })).Token);
 
-        string said = await KvctlAsync(
+        string printed = await KvctlAsync(
             "import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress, "--token-file", token);
 
-        Assert.Contains("both stores are equal", said, StringComparison.Ordinal);
+        Assert.Contains("both stores are equal", printed, StringComparison.Ordinal);
     }
 
     // Defect: a bump to the limit was accepted, and then no backup could be restored.

@@ -36,9 +36,9 @@ public sealed class ImportTests
         await target.PutAsync("precious", "1");
         string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress];
 
-        (int refused, string said) = await RunAsync(arguments);
+        (int refused, string printed) = await RunAsync(arguments);
         Assert.Equal((2, 1L), (refused, (await target.ListAsync("p")).Count));
-        Assert.Contains("'precious'", said, StringComparison.Ordinal);
+        Assert.Contains("'precious'", printed, StringComparison.Ordinal);
 
         Assert.Equal(0, (await RunAsync([.. arguments, "--delete"])).Code);
         Assert.Equal(0, (await target.ListAsync("p")).Count);
@@ -49,10 +49,10 @@ public sealed class ImportTests
     {
         using TestCluster cluster = await TestCluster.StartAsync(1);
 
-        (int code, string said) = await RunAsync(["import", "--from-etcd", cluster.Nodes[0].ClientAddress, "--endpoints", cluster.Nodes[0].ClientAddress]);
+        (int code, string printed) = await RunAsync(["import", "--from-etcd", cluster.Nodes[0].ClientAddress, "--endpoints", cluster.Nodes[0].ClientAddress]);
 
         Assert.Equal(2, code);
-        Assert.Contains("the same cluster", said, StringComparison.Ordinal);
+        Assert.Contains("the same cluster", printed, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -72,23 +72,23 @@ public sealed class ImportTests
         using Process import = await StartFollowingAsync(from.Nodes[0].ClientAddress, to.Nodes[0].ClientAddress);
 
         Signals.Send(import.Id, Signals.Terminate);
-        string said = await import.StandardError.ReadToEndAsync();
+        string printed = await import.StandardError.ReadToEndAsync();
         await import.WaitForExitAsync();
 
         await end.CancelAsync();
         await writing;
         Assert.Equal(6, import.ExitCode);
-        Assert.Contains("still writes", said, StringComparison.Ordinal);
+        Assert.Contains("still writes", printed, StringComparison.Ordinal);
     }
 
     /// <summary>Starts an import, and waits until it has copied everything.</summary>
     private static async Task<Process> StartFollowingAsync(string from, string to)
     {
         Process import = Start(["import", "--from-etcd", from, "--endpoints", to]);
-        string said = "";
-        while (!said.Contains("following", StringComparison.Ordinal))
+        string printed = "";
+        while (!printed.Contains("following", StringComparison.Ordinal))
         {
-            said += await import.StandardError.ReadLineAsync() ?? throw new InvalidOperationException($"The import ended: {said}");
+            printed += await import.StandardError.ReadLineAsync() ?? throw new InvalidOperationException($"The import ended: {printed}");
         }
 
         return import;

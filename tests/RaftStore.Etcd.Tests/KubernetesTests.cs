@@ -79,9 +79,9 @@ public sealed class KubernetesTests
                 {
                     string next = (int.Parse(Text(was.Value), CultureInfo.InvariantCulture) + 1).ToString(CultureInfo.InvariantCulture);
                     PutRequest put = new() { Key = was.Key, Value = Bytes(next) };
-                    TxnResponse answer = await store.CallAsync(EtcdMethods.Txn, If(key, was.ModRevision, new RequestOp { RequestPut = put }));
-                    isDone = answer.Succeeded;
-                    was = isDone ? was : answer.Responses!.Single().ResponseRange!.Kvs!.Single();
+                    TxnResponse response = await store.CallAsync(EtcdMethods.Txn, If(key, was.ModRevision, new RequestOp { RequestPut = put }));
+                    isDone = response.Succeeded;
+                    was = isDone ? was : response.Responses!.Single().ResponseRange!.Kvs!.Single();
                 }
 
                 done++;
@@ -126,8 +126,8 @@ public sealed class KubernetesTests
         {
             try
             {
-                TxnResponse answer = await store.CallAsync(EtcdMethods.Txn, turn);
-                await store.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = answer.Header!.Revision - 200 is > 0 and var old ? old : 1 });
+                TxnResponse response = await store.CallAsync(EtcdMethods.Txn, turn);
+                await store.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = response.Header!.Revision - 200 is > 0 and var old ? old : 1 });
                 return true;
             }
             catch (RpcException e) when (e.StatusCode == StatusCode.Unavailable)
@@ -209,12 +209,12 @@ public sealed class KubernetesTests
             }
         }
 
-        private void Apply(WatchResponse answer)
+        private void Apply(WatchResponse response)
         {
-            Assert.False(answer.Canceled, answer.CancelReason);
+            Assert.False(response.Canceled, response.CancelReason);
             lock (_items)
             {
-                foreach (Event change in answer.Events ?? [])
+                foreach (Event change in response.Events ?? [])
                 {
                     string key = Text(change.Kv!.Key);
                     Assert.True(change.Kv.ModRevision > _revision, "a change came twice");
@@ -231,7 +231,7 @@ public sealed class KubernetesTests
                 }
 
                 // When a watch begins, the header has the store's revision, and older changes may follow.
-                _revision = answer.Created ? _revision : Math.Max(_revision, answer.Header!.Revision);
+                _revision = response.Created ? _revision : Math.Max(_revision, response.Header!.Revision);
             }
         }
     }

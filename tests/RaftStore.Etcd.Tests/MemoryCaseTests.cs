@@ -29,7 +29,7 @@ public sealed class MemoryCaseTests : IDisposable
 
         RpcException full = await Assert.ThrowsAsync<RpcException>(() => FillAsync(etcd, int.MaxValue, keyBytes: 202, valueBytes: 32));
         Assert.Equal("etcdserver: mvcc: database space exceeded", full.Status.Detail);
-        Answer refused = await follower.Http.PutAsync("one-more", new string('x', 100_000));
+        NodeResponse refused = await follower.Http.PutAsync("one-more", new string('x', 100_000));
         Assert.True(refused.Status == 507 && refused.Body.Contains("--max-memory", StringComparison.Ordinal), refused.ToString());
         long keys = (await etcd.ListAsync("k/", request => request with { Limit = 1 })).Count;
         Assert.InRange(keys, 320_000, 321_000);

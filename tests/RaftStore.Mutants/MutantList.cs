@@ -84,11 +84,11 @@ public static class MutantList
         public KnownMutant Finish(string listName)
         {
             Edit[] edits = [.. _edits.Select(edit => new Edit(edit.Path, string.Join('\n', edit.Original), string.Join('\n', edit.Replacement)))];
-            string question = $"Mutant.IsOn(\"{Name}\")";
+            string condition = $"Mutant.IsOn(\"{Name}\")";
             string? lack = Name.Length == 0 || !Name.All(letter => letter is '-' or (>= 'a' and <= 'z')) ? "a name in lower-case letters and hyphens"
                 : _incident.Count == 0 ? "a sentence that says what happened"
                 : edits.Length == 0 || edits.Any(edit => edit.Original.Length == 0 || edit.Original == edit.Replacement) ? "a change"
-                : !edits.Any(edit => edit.Replacement.Contains(question, StringComparison.Ordinal)) ? question
+                : !edits.Any(edit => edit.Replacement.Contains(condition, StringComparison.Ordinal)) ? condition
                 : null;
             return lack is null
                 ? new KnownMutant(Name, string.Join(' ', _incident), edits, _test, _seed)

@@ -49,13 +49,13 @@ public static class Weaver
     /// <exception cref="FormatException">As for <see cref="WeaveProject"/>.</exception>
     public static string Weave(string path, string source, IReadOnlyList<KnownMutant> mutants)
     {
-        List<(int Start, Edit Edit, string Mutant)> places = [];
+        List<(int Start, Edit Edit, string Mutant)> matches = [];
         foreach (KnownMutant mutant in mutants)
         {
             foreach (Edit edit in mutant.Edits.Where(edit => edit.Path == path))
             {
-                int[] found = [.. Places(source, edit.Original)];
-                places.Add(found.Length == 1
+                int[] found = [.. Occurrences(source, edit.Original)];
+                matches.Add(found.Length == 1
                     ? (found[0], edit, mutant.Name)
                     : throw new FormatException(
                         $"mutant '{mutant.Name}': its original lines occur {found.Length} times in {path}, but must occur exactly once. Correct them in "
@@ -63,17 +63,17 @@ public static class Weaver
             }
         }
 
-        places.Sort((left, right) => right.Start.CompareTo(left.Start));
-        for (int i = 1; i < places.Count; i++)
+        matches.Sort((left, right) => right.Start.CompareTo(left.Start));
+        for (int i = 1; i < matches.Count; i++)
         {
-            if (places[i].Start + places[i].Edit.Original.Length > places[i - 1].Start)
+            if (matches[i].Start + matches[i].Edit.Original.Length > matches[i - 1].Start)
             {
                 throw new FormatException(
-                    $"mutants '{places[i].Mutant}' and '{places[i - 1].Mutant}' change the same lines of {path}: give them different ones");
+                    $"mutants '{matches[i].Mutant}' and '{matches[i - 1].Mutant}' change the same lines of {path}: give them different ones");
             }
         }
 
-        foreach ((int start, Edit edit, _) in places)
+        foreach ((int start, Edit edit, _) in matches)
         {
             source = string.Concat(source.AsSpan(0, start), edit.Replacement, source.AsSpan(start + edit.Original.Length));
         }
@@ -100,7 +100,7 @@ public static class Weaver
 
         """;
 
-    private static IEnumerable<int> Places(string source, string original)
+    private static IEnumerable<int> Occurrences(string source, string original)
     {
         for (int at = source.IndexOf(original, StringComparison.Ordinal); at >= 0; at = source.IndexOf(original, at + 1, StringComparison.Ordinal))
         {

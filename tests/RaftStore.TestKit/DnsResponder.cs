@@ -22,8 +22,8 @@ public sealed class DnsResponder : IDisposable
 
     public IPEndPoint EndPoint { get; }
 
-    /// <summary>Changes each answer before it leaves.</summary>
-    public Func<byte[], byte[]> Spoil { get; set; } = answer => answer;
+    /// <summary>Changes each response before it leaves.</summary>
+    public Func<byte[], byte[]> Spoil { get; set; } = response => response;
 
     /// <summary>Sets the addresses of a name; none makes the name unknown.</summary>
     public void Show(string name, params string[] addresses)
@@ -49,7 +49,7 @@ public sealed class DnsResponder : IDisposable
             try
             {
                 int length = _socket.ReceiveFrom(datagram, ref from);
-                _socket.SendTo(Spoil(Answer(datagram.AsSpan(0, length))), from);
+                _socket.SendTo(Spoil(Respond(datagram.AsSpan(0, length))), from);
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException)
             {
@@ -58,33 +58,33 @@ public sealed class DnsResponder : IDisposable
         }
     }
 
-    private byte[] Answer(ReadOnlySpan<byte> question)
+    private byte[] Respond(ReadOnlySpan<byte> query)
     {
         List<string> labels = [];
-        int place = 12;
-        while (question[place] != 0)
+        int offset = 12;
+        while (query[offset] != 0)
         {
-            labels.Add(Encoding.ASCII.GetString(question.Slice(place + 1, question[place])));
-            place += 1 + question[place];
+            labels.Add(Encoding.ASCII.GetString(query.Slice(offset + 1, query[offset])));
+            offset += 1 + query[offset];
         }
 
-        ushort type = BinaryPrimitives.ReadUInt16BigEndian(question[(place + 1)..]);
-        int end = place + 5;
+        ushort type = BinaryPrimitives.ReadUInt16BigEndian(query[(offset + 1)..]);
+        int end = offset + 5;
         IPAddress[] all;
         lock (_names)
         {
             all = _names.GetValueOrDefault(string.Join('.', labels), []);
         }
 
-        IPAddress[] fitting = [.. all.Where(address => address.AddressFamily == (type == 1 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6))];
-        List<byte> answer = [question[0], question[1], 0x81, (byte)(all.Length == 0 ? 0x83 : 0x80), 0, 1, 0, (byte)fitting.Length, 0, 0, 0, 0,
-            .. question[12..end]];
-        foreach (IPAddress address in fitting)
+        IPAddress[] matching = [.. all.Where(address => address.AddressFamily == (type == 1 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6))];
+        List<byte> response = [query[0], query[1], 0x81, (byte)(all.Length == 0 ? 0x83 : 0x80), 0, 1, 0, (byte)matching.Length, 0, 0, 0, 0,
+            .. query[12..end]];
+        foreach (IPAddress address in matching)
         {
             byte[] bytes = address.GetAddressBytes();
-            answer.AddRange([0xC0, 12, (byte)(type >> 8), (byte)type, 0, 1, 0, 0, 0, 0, 0, (byte)bytes.Length, .. bytes]);
+            response.AddRange([0xC0, 12, (byte)(type >> 8), (byte)type, 0, 1, 0, 0, 0, 0, 0, (byte)bytes.Length, .. bytes]);
         }
 
-        return [.. answer];
+        return [.. response];
     }
 }

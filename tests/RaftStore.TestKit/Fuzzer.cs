@@ -7,7 +7,7 @@ namespace RaftStore.TestKit;
 /// <summary>Feeds a decoder with modified samples, from a seed. Inputs that reach new code are kept and modified further. A decoder may refuse an input only
 /// in the documented way, and must not use memory out of proportion to the input.</summary>
 /// <remarks>
-/// The decoder's answer, without its numbers, tells whether code is new: each refusal message stands for one place in the code. FUZZ_INPUTS sets the number
+/// The decoder's result, without its numbers, tells whether code is new: each refusal message stands for one path through the code. FUZZ_INPUTS sets the number
 /// of inputs per decoder. A normal run uses <see cref="OrdinaryInputs"/>, always the same ones. It starts with the samples and the stored corpus from
 /// earlier, longer runs.
 /// </remarks>
@@ -24,8 +24,8 @@ public sealed class Fuzzer
     private readonly Random _random;
     private readonly IReadOnlyList<byte[]> _samples;
     private readonly List<byte[]> _corpus = [];
-    private readonly SortedDictionary<string, int> _places = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _placesOfSamples = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, int> _paths = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _pathsOfSamples = new(StringComparer.Ordinal);
     private readonly Func<byte[], string> _decode;
     private readonly StoredCorpus _stored;
 
@@ -73,7 +73,7 @@ public sealed class Fuzzer
         };
 
     /// <summary>Runs, and fails at the first input that the decoder cannot handle.</summary>
-    /// <returns>How often the decoder reached each place.</returns>
+    /// <returns>How often the decoder reached each path.</returns>
     public IReadOnlyDictionary<string, int> Run()
     {
         // The first pass is a warm-up, because one-time allocations are not an input's fault.
@@ -83,7 +83,7 @@ public sealed class Fuzzer
             Try(sample, measures: true);
         }
 
-        _placesOfSamples.UnionWith(_places.Keys);
+        _pathsOfSamples.UnionWith(_paths.Keys);
         foreach (byte[] stored in _stored.Inputs)
         {
             TryAndKeep(stored);
@@ -95,7 +95,7 @@ public sealed class Fuzzer
             ? wanted : Inputs;
         for (int number = 0; number < count; number++)
         {
-            byte[] input = Change(_corpus[_random.Next(_corpus.Count)]);
+            byte[] input = Mutate(_corpus[_random.Next(_corpus.Count)]);
             if (Reseal is not null && _random.Next(2) == 0)
             {
                 input = Reseal(input);
@@ -108,29 +108,29 @@ public sealed class Fuzzer
         }
 
         _stored.Save();
-        return _places;
+        return _paths;
     }
 
-    /// <returns>True if it reached a new place.</returns>
+    /// <returns>True if it reached a new path.</returns>
     private bool TryAndKeep(byte[] input)
     {
-        (string place, bool isNew) = Try(input, measures: true);
-        if (!_placesOfSamples.Contains(place))
+        (string path, bool isNew) = Try(input, measures: true);
+        if (!_pathsOfSamples.Contains(path))
         {
-            _stored.Keep(place, input);
+            _stored.Keep(path, input);
         }
 
         return isNew;
     }
 
-    /// <returns>The place it reached, and whether that place is new.</returns>
-    private (string Place, bool IsNew) Try(byte[] input, bool measures)
+    /// <returns>The path it reached, and whether that path is new.</returns>
+    private (string Path, bool IsNew) Try(byte[] input, bool measures)
     {
-        string said;
+        string result;
         long before = GC.GetAllocatedBytesForCurrentThread();
         try
         {
-            said = _decode(input);
+            result = _decode(input);
         }
         catch (Exception defect)
         {
@@ -152,77 +152,77 @@ public sealed class Fuzzer
                 + $"{Convert.ToHexString(input.AsSpan(0, Math.Min(input.Length, 4096)))}");
         }
 
-        string place = WithoutNumbers(said);
-        bool isNew = _places.TryAdd(place, 0);
-        _places[place]++;
-        return (place, isNew);
+        string path = WithoutNumbers(result);
+        bool isNew = _paths.TryAdd(path, 0);
+        _paths[path]++;
+        return (path, isNew);
     }
 
-    /// <summary>The answer without its numbers, and without the text between the first and the last quotation mark. Both come from the input, and quoted
-    /// text may itself contain quotation marks. Answers separated by bars are treated one by one.</summary>
-    private static string WithoutNumbers(string said)
+    /// <summary>The result without its numbers, and without the text between the first and the last quotation mark. Both come from the input, and quoted
+    /// text may itself contain quotation marks. Results separated by bars are treated one by one.</summary>
+    private static string WithoutNumbers(string result)
     {
-        StringBuilder place = new(said.Length);
-        foreach (string answer in said.Split(" | "))
+        StringBuilder path = new(result.Length);
+        foreach (string part in result.Split(" | "))
         {
-            int first = answer.IndexOf('\'');
-            int last = answer.LastIndexOf('\'');
-            for (int i = 0; i < answer.Length; i++)
+            int first = part.IndexOf('\'');
+            int last = part.LastIndexOf('\'');
+            for (int i = 0; i < part.Length; i++)
             {
                 bool isQuoted = first >= 0 && i >= first && i <= last;
-                if (!isQuoted && answer[i] is not '-' && !char.IsAsciiHexDigitLower(answer[i]) && !char.IsAsciiDigit(answer[i]))
+                if (!isQuoted && part[i] is not '-' && !char.IsAsciiHexDigitLower(part[i]) && !char.IsAsciiDigit(part[i]))
                 {
-                    place.Append(answer[i]);
+                    path.Append(part[i]);
                 }
             }
 
-            place.Append('|');
+            path.Append('|');
         }
 
-        return place.ToString();
+        return path.ToString();
     }
 
-    private byte[] Change(byte[] original)
+    private byte[] Mutate(byte[] original)
     {
         byte[] input = [.. original];
         for (int changes = 1 + _random.Next(4); changes > 0; changes--)
         {
-            input = ChangeOnce(input);
+            input = MutateOnce(input);
         }
 
         return input;
     }
 
     /// <summary>May modify <paramref name="input"/> itself.</summary>
-    private byte[] ChangeOnce(byte[] input)
+    private byte[] MutateOnce(byte[] input)
     {
-        int place = _random.Next(input.Length + 1);
+        int offset = _random.Next(input.Length + 1);
         switch (_random.Next(9))
         {
-            case 0 or 1 when place < input.Length:
-                input[place] ^= (byte)(1 << _random.Next(8));
+            case 0 or 1 when offset < input.Length:
+                input[offset] ^= (byte)(1 << _random.Next(8));
                 return input;
-            case 2 when place < input.Length:
-                input[place] = (byte)_random.Next(256);
+            case 2 when offset < input.Length:
+                input[offset] = (byte)_random.Next(256);
                 return input;
             case 3 or 4:
                 // Lengths, indexes and terms are the sensitive parts.
                 byte[] extreme = Extremes[_random.Next(Extremes.Length)];
-                extreme.AsSpan(0, Math.Min(extreme.Length, input.Length - place)).CopyTo(input.AsSpan(place));
+                extreme.AsSpan(0, Math.Min(extreme.Length, input.Length - offset)).CopyTo(input.AsSpan(offset));
                 return input;
             case 5:
-                return input[..place];
+                return input[..offset];
             case 6 when input.Length < MaxLength:
                 byte[] more = new byte[1 + _random.Next(16)];
                 _random.NextBytes(more);
-                return [.. input[..place], .. more, .. input[place..]];
+                return [.. input[..offset], .. more, .. input[offset..]];
             case 7:
-                int end = Math.Min(input.Length, place + 1 + _random.Next(16));
-                return [.. input[..place], .. input[end..]];
+                int end = Math.Min(input.Length, offset + 1 + _random.Next(16));
+                return [.. input[..offset], .. input[end..]];
             case 8:
                 byte[] other = _corpus[_random.Next(_corpus.Count)];
                 int from = _random.Next(other.Length + 1);
-                return input.Length + other.Length > MaxLength ? input : [.. input[..place], .. other[from..]];
+                return input.Length + other.Length > MaxLength ? input : [.. input[..offset], .. other[from..]];
             default:
                 return input;
         }

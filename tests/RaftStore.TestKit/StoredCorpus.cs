@@ -1,7 +1,7 @@
 namespace RaftStore.TestKit;
 
 /// <summary>The interesting inputs of a decoder, stored in the repository as Fuzzing/Corpus/NAME.txt of the test project: one per line in base 64, the
-/// shortest known for each place. With FUZZ_KEEP=true (scripts/fuzz.sh --keep) a run writes its findings there; other runs only read.</summary>
+/// shortest known for each code path. With FUZZ_KEEP=true (scripts/fuzz.sh --keep) a run writes its findings there; other runs only read.</summary>
 internal sealed class StoredCorpus
 {
     /// <summary>Longer inputs are not stored, because people review the changes to the file.</summary>
@@ -33,12 +33,12 @@ internal sealed class StoredCorpus
         return new StoredCorpus(path, [.. lines.Select(Convert.FromBase64String)]);
     }
 
-    /// <summary>Stores <paramref name="input"/> if no shorter one is known that reaches <paramref name="place"/>.</summary>
-    public void Keep(string place, byte[] input)
+    /// <summary>Stores <paramref name="input"/> if no shorter one is known that reaches <paramref name="codePath"/>.</summary>
+    public void Keep(string codePath, byte[] input)
     {
-        if (input.Length <= MaxInputBytes && (!_shortest.TryGetValue(place, out byte[]? known) || input.Length < known.Length))
+        if (input.Length <= MaxInputBytes && (!_shortest.TryGetValue(codePath, out byte[]? known) || input.Length < known.Length))
         {
-            _shortest[place] = input;
+            _shortest[codePath] = input;
         }
     }
 

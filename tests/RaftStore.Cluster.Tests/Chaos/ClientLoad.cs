@@ -3,7 +3,7 @@ using RaftStore.Verification;
 
 namespace RaftStore.Cluster.Tests.Chaos;
 
-/// <summary>Clients that write, delete and read through all nodes at once and record the answers.</summary>
+/// <summary>Clients that write, delete and read through all nodes at once and record the responses.</summary>
 internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory history, int seed, int clients, int keys) : IDisposable
 {
     private readonly CancellationTokenSource _stop = new();
@@ -45,7 +45,7 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
             foreach (TestNode node in cluster.Nodes)
             {
                 long begun = history.Begin();
-                Answer read = await cluster.GetAsync(node, KeyName(key));
+                NodeResponse read = await cluster.GetAsync(node, KeyName(key));
                 history.ReadCompleted(KeyName(key), read.Value, read.ModRevision, read.Revision, begun);
             }
         }
@@ -90,29 +90,29 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
     private async Task<Outcome> WriteAsync(TestNode node, string key, string? value)
     {
         long begun = history.Begin();
-        Answer answer = value is null ? await node.Http.DeleteAsync(key) : await node.Http.PutAsync(key, value);
-        if (answer.Outcome == Outcome.Done)
+        NodeResponse response = value is null ? await node.Http.DeleteAsync(key) : await node.Http.PutAsync(key, value);
+        if (response.Outcome == Outcome.Done)
         {
-            history.WriteAcknowledged(key, value, answer.Revision, begun);
+            history.WriteAcknowledged(key, value, response.Revision, begun);
         }
-        else if (answer.Outcome == Outcome.Unknown)
+        else if (response.Outcome == Outcome.Unknown)
         {
             history.WriteUnknown(key, value);
         }
 
         // Writes refused as not applied are not recorded, so a read that sees such a value has no explanation.
-        return answer.Outcome;
+        return response.Outcome;
     }
 
     private async Task<Outcome> ReadAsync(TestNode node, string key)
     {
         long begun = history.Begin();
-        Answer answer = await node.Http.GetAsync(key);
-        if (answer.Outcome == Outcome.Done)
+        NodeResponse response = await node.Http.GetAsync(key);
+        if (response.Outcome == Outcome.Done)
         {
-            history.ReadCompleted(key, answer.Value, answer.ModRevision, answer.Revision, begun);
+            history.ReadCompleted(key, response.Value, response.ModRevision, response.Revision, begun);
         }
 
-        return answer.Outcome;
+        return response.Outcome;
     }
 }

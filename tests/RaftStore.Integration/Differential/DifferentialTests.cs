@@ -13,7 +13,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
     [InlineData(Topic.Auth, false)]
     [InlineData(Topic.Queues, true)]
     [InlineData(Topic.Queues, false)]
-    public async Task RandomCalls_GetWhatEtcdAnswers(Topic topic, bool isGrpc)
+    public async Task RandomCalls_GetTheSameResponsesAsEtcd(Topic topic, bool isGrpc)
     {
         Requires.Programs("etcd");
         using RealEtcd etcd = await RealEtcd.StartAsync();

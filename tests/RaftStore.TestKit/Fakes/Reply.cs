@@ -29,10 +29,10 @@ public sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang =
         $$"""{"type":"urn:raftstore:error:{{name}}","title":"T","status":{{status}},"detail":"D"{{(outcome is null ? "" : $",\"outcome\":\"{outcome}\"")}}}""",
         headers);
 
-    /// <summary>An answer without a body, like Kestrel's own refusals.</summary>
+    /// <summary>A response without a body, like Kestrel's own refusals.</summary>
     public static Reply Empty(int status, params string[] headers) => Build(status, [], headers);
 
-    /// <summary>The first bytes of this answer, and then the end of the connection.</summary>
+    /// <summary>The first bytes of this response, and then the end of the connection.</summary>
     public Reply CutAt(int length) => new(Bytes[..length], ThenClose: true);
 
     private static Reply Build(int status, byte[] body, string[] headers)

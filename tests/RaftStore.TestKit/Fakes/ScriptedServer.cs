@@ -30,7 +30,7 @@ public sealed class ScriptedServer : IDisposable
 
     public Uri Endpoint { get; }
 
-    /// <summary>If set, the answer to <c>GET /v1/cluster</c>: the script is not asked, and the request is not recorded.</summary>
+    /// <summary>If set, the response to <c>GET /v1/cluster</c>: the script is not asked, and the request is not recorded.</summary>
     public string? Cluster { get; init; }
 
     public int Connections => Volatile.Read(ref _connections);
@@ -99,7 +99,7 @@ public sealed class ScriptedServer : IDisposable
                 await socket.SendAsync(reply.Bytes, _stop.Token);
                 while (reply.ThenHang && await socket.ReceiveAsync(buffer, _stop.Token) > 0)
                 {
-                    // Anything else that the client sends gets no answer.
+                    // Anything else that the client sends gets no response.
                 }
 
                 if (reply.ThenClose || reply.ThenHang)

@@ -18,12 +18,12 @@ public enum Outcome
     Unknown,
 }
 
-/// <summary>One answer.</summary>
-/// <param name="Status">0 if there was no answer.</param>
+/// <summary>One response.</summary>
+/// <param name="Status">0 if there was no response.</param>
 /// <param name="Revision">For a write its own revision, for a read the store's; -1 if there is none.</param>
 /// <param name="ModRevision">For a read; 0 if there is no such key.</param>
 /// <param name="Value">For a read; null if there is no such key.</param>
-public sealed record Answer(Outcome Outcome, int Status, long Revision, long ModRevision, string? Value, string Body);
+public sealed record NodeResponse(Outcome Outcome, int Status, long Revision, long ModRevision, string? Value, string Body);
 
 /// <summary>Talks to one node only, so that a test decides which node it asks. It never retries.</summary>
 public sealed class NodeClient : IDisposable
@@ -40,15 +40,15 @@ public sealed class NodeClient : IDisposable
     /// <summary>Where it serves clients.</summary>
     public string Address { get; }
 
-    public Task<Answer> PutAsync(string key, string value) => PutAsync(key, new ByteArrayContent(Encoding.UTF8.GetBytes(value)));
+    public Task<NodeResponse> PutAsync(string key, string value) => PutAsync(key, new ByteArrayContent(Encoding.UTF8.GetBytes(value)));
 
-    public async Task<Answer> PutAsync(string key, HttpContent body)
+    public async Task<NodeResponse> PutAsync(string key, HttpContent body)
     {
         using var request = new HttpRequestMessage(HttpMethod.Put, $"/v1/kv/{Uri.EscapeDataString(key)}") { Content = body };
         return await SendAsync(request, ReadWrite);
     }
 
-    public async Task<Answer> DeleteAsync(string key)
+    public async Task<NodeResponse> DeleteAsync(string key)
     {
         // When a pooled connection turns out to be dead, the handler repeats a request without content, which would then be carried out twice, or be
         // reported as never sent although the first one arrived. It does not repeat a request with content, even if that is empty.
@@ -56,13 +56,13 @@ public sealed class NodeClient : IDisposable
         return await SendAsync(request, ReadWrite);
     }
 
-    public async Task<Answer> GetAsync(string key, string consistency = "linearizable")
+    public async Task<NodeResponse> GetAsync(string key, string consistency = "linearizable")
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, $"/v1/kv/{Uri.EscapeDataString(key)}?consistency={consistency}");
         return await SendAsync(request, ReadRead);
     }
 
-    /// <summary>Sends JSON, or nothing; status 0 if there was no answer.</summary>
+    /// <summary>Sends JSON, or nothing; status 0 if there was no response.</summary>
     public async Task<(int Status, string Body)> SendJsonAsync(HttpMethod method, string path, string? json)
     {
         try
@@ -99,41 +99,41 @@ public sealed class NodeClient : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private static Answer ReadWrite(HttpResponseMessage response, string body)
+    private static NodeResponse ReadWrite(HttpResponseMessage response, string body)
     {
         int status = (int)response.StatusCode;
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(body);
         if (response.IsSuccessStatusCode)
         {
-            return new Answer(Outcome.Done, status, json.GetProperty("revision").GetInt64(), 0, null, body);
+            return new NodeResponse(Outcome.Done, status, json.GetProperty("revision").GetInt64(), 0, null, body);
         }
 
         string? outcome = json.GetProperty("outcome").GetString();
         Assert.True(outcome is "not-applied" or "unknown", $"status {status} with outcome {outcome}: {body}");
-        return new Answer(outcome == "unknown" ? Outcome.Unknown : Outcome.NotApplied, status, -1, 0, null, body);
+        return new NodeResponse(outcome == "unknown" ? Outcome.Unknown : Outcome.NotApplied, status, -1, 0, null, body);
     }
 
-    private static Answer ReadRead(HttpResponseMessage response, string body)
+    private static NodeResponse ReadRead(HttpResponseMessage response, string body)
     {
         int status = (int)response.StatusCode;
         if (response.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.NotFound))
         {
-            return new Answer(Outcome.NotApplied, status, -1, 0, null, body);
+            return new NodeResponse(Outcome.NotApplied, status, -1, 0, null, body);
         }
 
         long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
         return response.StatusCode == HttpStatusCode.NotFound
-            ? new Answer(Outcome.Done, status, revision, 0, null, body)
-            : new Answer(Outcome.Done, status, revision, long.Parse(response.Headers.ETag!.Tag.Trim('"'), CultureInfo.InvariantCulture), body, body);
+            ? new NodeResponse(Outcome.Done, status, revision, 0, null, body)
+            : new NodeResponse(Outcome.Done, status, revision, long.Parse(response.Headers.ETag!.Tag.Trim('"'), CultureInfo.InvariantCulture), body, body);
     }
 
     private async Task<bool> IsOkAsync(string path)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, path);
-        return (await SendAsync(request, (response, body) => new Answer(Outcome.Done, (int)response.StatusCode, -1, 0, null, body))).Status == 200;
+        return (await SendAsync(request, (response, body) => new NodeResponse(Outcome.Done, (int)response.StatusCode, -1, 0, null, body))).Status == 200;
     }
 
-    private async Task<Answer> SendAsync(HttpRequestMessage request, Func<HttpResponseMessage, string, Answer> read)
+    private async Task<NodeResponse> SendAsync(HttpRequestMessage request, Func<HttpResponseMessage, string, NodeResponse> read)
     {
         try
         {
@@ -143,11 +143,11 @@ public sealed class NodeClient : IDisposable
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.ConnectionError)
         {
             // Nobody listens there: not a byte of the request was sent.
-            return new Answer(Outcome.NotApplied, 0, -1, 0, null, exception.Message);
+            return new NodeResponse(Outcome.NotApplied, 0, -1, 0, null, exception.Message);
         }
         catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException or IOException)
         {
-            return new Answer(Outcome.Unknown, 0, -1, 0, null, exception.Message);
+            return new NodeResponse(Outcome.Unknown, 0, -1, 0, null, exception.Message);
         }
     }
 }

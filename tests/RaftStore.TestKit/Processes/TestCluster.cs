@@ -6,14 +6,14 @@ namespace RaftStore.TestKit.Processes;
 public sealed class TestCluster : IDisposable
 {
     private readonly List<TestNode> _gone = [];
-    private readonly IReadOnlyList<TestNode> _founders;
+    private readonly IReadOnlyList<TestNode> _initialMembers;
 
     public TestCluster(int size, params string[] extraArguments)
     {
         ExtraArguments = extraArguments;
         Directory = System.IO.Directory.CreateTempSubdirectory("raftstore-test-").FullName;
         Nodes = [.. Enumerable.Range(1, size).Select(number => new TestNode(this, $"n{number}"))];
-        _founders = Nodes;
+        _initialMembers = Nodes;
     }
 
     public string Directory { get; }
@@ -22,7 +22,7 @@ public sealed class TestCluster : IDisposable
     public IReadOnlyList<TestNode> Nodes { get; private set; }
 
     /// <summary>The value of <c>--cluster</c>.</summary>
-    public string InitialMembers => string.Join(',', _founders.Select(node => $"{node.Name}={node.PeerAdvertise ?? node.PeerAddress}"));
+    public string InitialMembers => string.Join(',', _initialMembers.Select(node => $"{node.Name}={node.PeerAdvertise ?? node.PeerAddress}"));
 
     public IReadOnlyList<string> ExtraArguments { get; }
 
@@ -86,7 +86,7 @@ public sealed class TestCluster : IDisposable
         return await node.Process.ExitCodeAsync();
     }
 
-    /// <summary>The role that the leader reports for the member with that name; null if there is no answer.</summary>
+    /// <summary>The role that the leader reports for the member with that name; null if there is no response.</summary>
     public async Task<string?> RoleOfAsync(string name)
     {
         foreach (TestNode node in Nodes.Where(node => node.IsRunning))
@@ -158,25 +158,25 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Writes until it succeeds, for tests that are not about failing writes. An attempt with an unknown outcome may have been applied, so
     /// use unique values.</summary>
-    public async Task<Answer> PutAsync(TestNode node, string key, string value)
+    public async Task<NodeResponse> PutAsync(TestNode node, string key, string value)
     {
-        Answer? answer = null;
+        NodeResponse? response = null;
         await Eventually.HoldsAsync(
             $"a put of {key} at {node.Name} succeeds",
-            async () => (answer = await node.Http.PutAsync(key, value)).Outcome == Outcome.Done,
-            () => $"The last answer: {answer}\n{Logs}");
-        return answer!;
+            async () => (response = await node.Http.PutAsync(key, value)).Outcome == Outcome.Done,
+            () => $"The last response: {response}\n{Logs}");
+        return response!;
     }
 
     /// <summary>Reads until it succeeds.</summary>
-    public async Task<Answer> GetAsync(TestNode node, string key)
+    public async Task<NodeResponse> GetAsync(TestNode node, string key)
     {
-        Answer? answer = null;
+        NodeResponse? response = null;
         await Eventually.HoldsAsync(
             $"a get of {key} at {node.Name} succeeds",
-            async () => (answer = await node.Http.GetAsync(key)).Outcome == Outcome.Done,
-            () => $"The last answer: {answer}\n{Logs}");
-        return answer!;
+            async () => (response = await node.Http.GetAsync(key)).Outcome == Outcome.Done,
+            () => $"The last response: {response}\n{Logs}");
+        return response!;
     }
 
     public Task HoldsAsync(string what, Func<Task<bool>> condition, TimeSpan? deadline = null) => Eventually.HoldsAsync(what, condition, () => Logs, deadline);

@@ -4,7 +4,7 @@ namespace RaftStore.Mutants.Tests;
 
 /// <summary>The suite notices every mutant.</summary>
 [Trait("Speed", "Slow")]
-public sealed class HuntTests
+public sealed class MutantRunnerTests
 {
     /// <summary>More than the 200 seeds that are allowed when a seed is recorded, because every change to the simulator changes what the seeds
     /// draw.</summary>
@@ -40,9 +40,9 @@ public sealed class HuntTests
             process.Kill(entireProcessTree: true);
         }
 
-        string said = await output + await errors;
-        Assert.True(process.ExitCode == 0, said);
-        Assert.Contains($"every mutant was noticed: {MutantList.ReadAll(Repository.Root).Count}", said, StringComparison.Ordinal);
+        string printed = await output + await errors;
+        Assert.True(process.ExitCode == 0, printed);
+        Assert.Contains($"every mutant was noticed: {MutantList.ReadAll(Repository.Root).Count}", printed, StringComparison.Ordinal);
 
         // This also shows that the search in the shipped build works.
         string woven = Path.Combine(ShippedBuildTests.OutputOf("RaftStore.Raft", "Mutants"), "RaftStore.Raft.dll");
@@ -56,9 +56,9 @@ public sealed class HuntTests
         ProcessStartInfo start = new("dotnet", [simulation, "--seed", "1"]) { RedirectStandardOutput = true };
         start.Environment[Weaver.Variable] = name;
         using Process process = Process.Start(start)!;
-        string said = await process.StandardOutput.ReadToEndAsync();
+        string printed = await process.StandardOutput.ReadToEndAsync();
         await process.WaitForExitAsync();
         Assert.Equal(6, process.ExitCode);
-        return said;
+        return printed;
     }
 }

@@ -2,14 +2,14 @@ using System.Text.Json;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Founders with empty directories form one cluster, and what one node accepts, every node has.</summary>
-public sealed class ClusterFormationTests
+/// <summary>Initial members with empty directories form one cluster, and what one node accepts, every node has.</summary>
+public sealed class BootstrapTests
 {
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
     [InlineData(5)]
-    public async Task Founders_StartedTogether_AgreeOnALeader(int size)
+    public async Task InitialMembers_StartedTogether_AgreeOnALeader(int size)
     {
         using TestCluster cluster = await TestCluster.StartAsync(size);
         TestNode leader = await cluster.LeaderAsync();
@@ -32,15 +32,15 @@ public sealed class ClusterFormationTests
     }
 
     [Fact]
-    public async Task Founder_BeforeTheOthersStart_IsAliveButNotReady()
+    public async Task InitialMember_BeforeTheOthersStart_IsAliveButNotReady()
     {
         using var cluster = new TestCluster(3);
         cluster.Nodes[0].Start();
         cluster.Nodes[1].Start();
 
-        await cluster.HoldsAsync("the first founder is alive", async () => (await cluster.Nodes[0].Http.JsonAsync("/v1/status")) is not null
+        await cluster.HoldsAsync("the first initial member is alive", async () => (await cluster.Nodes[0].Http.JsonAsync("/v1/status")) is not null
             || (await cluster.Nodes[0].Http.PutAsync("k", "v")).Status == 503);
-        Answer write = await cluster.Nodes[0].Http.PutAsync("k", "early");
+        NodeResponse write = await cluster.Nodes[0].Http.PutAsync("k", "early");
         Assert.Equal((Outcome.NotApplied, 503), (write.Outcome, write.Status));
 
         cluster.Nodes[2].Start();

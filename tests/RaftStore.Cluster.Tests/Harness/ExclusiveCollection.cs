@@ -2,7 +2,7 @@ namespace RaftStore.Cluster.Tests.Harness;
 
 /// <summary>Tests that fill memory or disk on purpose, and so run alone.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
-public sealed class AloneCollection
+public sealed class ExclusiveCollection
 {
-    public const string Name = "Alone";
+    public const string Name = "Exclusive";
 }

@@ -2,20 +2,20 @@ using System.Globalization;
 
 namespace RaftStore.Mutants;
 
-/// <summary>The options of a hunt.</summary>
-/// <param name="Mutants">The mutants to hunt.</param>
+/// <summary>The options of a run.</summary>
+/// <param name="Mutants">The mutants to run.</param>
 /// <param name="Within">Maximum number of seeds to try for each.</param>
 /// <param name="Anew">Whether to start at seed 1; otherwise the recorded seed comes first.</param>
 /// <param name="Record">Whether to write the first seed that noticed into the lists.</param>
-public sealed record HuntOptions(IReadOnlyList<KnownMutant> Mutants, ulong Within, bool Anew, bool Record)
+public sealed record RunOptions(IReadOnlyList<KnownMutant> Mutants, ulong Within, bool Anew, bool Record)
 {
     /// <summary>The simulator must notice every mutant within this many seeds.</summary>
     public const ulong DefaultWithin = 200;
 
     /// <summary>Reads a command line; null if it is not valid.</summary>
-    public static HuntOptions? TryParse(IReadOnlyList<string> words, IReadOnlyList<KnownMutant> all)
+    public static RunOptions? TryParse(IReadOnlyList<string> words, IReadOnlyList<KnownMutant> all)
     {
-        HuntOptions options = new(all, DefaultWithin, Anew: false, Record: false);
+        RunOptions options = new(all, DefaultWithin, Anew: false, Record: false);
         List<KnownMutant> named = [];
         for (int i = 0; i < words.Count; i++)
         {

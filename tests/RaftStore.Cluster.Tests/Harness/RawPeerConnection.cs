@@ -8,7 +8,7 @@ namespace RaftStore.Cluster.Tests.Harness;
 
 /// <summary>A connection to a node's peer port from a program that knows the cluster's id and writes whatever it likes. It makes the bytes by hand,
 /// because the product's codec would not send them.</summary>
-internal sealed class PeerIntruder : IDisposable
+internal sealed class RawPeerConnection : IDisposable
 {
     public const byte Control = 1;
     public const byte Bulk = 2;
@@ -18,7 +18,7 @@ internal sealed class PeerIntruder : IDisposable
     private readonly uint _sender;
     private readonly uint _target;
 
-    private PeerIntruder(ulong cluster, uint sender, uint target) => (_cluster, _sender, _target) = (cluster, sender, target);
+    private RawPeerConnection(ulong cluster, uint sender, uint target) => (_cluster, _sender, _target) = (cluster, sender, target);
 
     /// <summary>Shakes hands. A node accepts everybody who names its cluster, because it may not know every member yet.</summary>
     /// <param name="target">The node.</param>
@@ -27,10 +27,10 @@ internal sealed class PeerIntruder : IDisposable
     /// <param name="sender">The id to claim.</param>
     /// <param name="name">The name to claim.</param>
     /// <param name="channel"><see cref="Control"/> or <see cref="Bulk"/>.</param>
-    public static async Task<PeerIntruder> ConnectAsync(TestNode target, uint targetId, ulong cluster, uint sender, string name, byte channel)
+    public static async Task<RawPeerConnection> ConnectAsync(TestNode target, uint targetId, ulong cluster, uint sender, string name, byte channel)
     {
-        var intruder = new PeerIntruder(cluster, sender, targetId);
-        await intruder._socket.ConnectAsync(IPAddress.Loopback, target.PeerPort);
+        var connection = new RawPeerConnection(cluster, sender, targetId);
+        await connection._socket.ConnectAsync(IPAddress.Loopback, target.PeerPort);
         byte[] id = new byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(id, cluster);
         byte[] hello =
@@ -42,13 +42,13 @@ internal sealed class PeerIntruder : IDisposable
         "RSP1"u8.CopyTo(header);
         BinaryPrimitives.WriteInt32LittleEndian(header.AsSpan(4), hello.Length);
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), Crc32C(hello));
-        await intruder._socket.SendAsync((byte[])[.. header, .. hello]);
+        await connection._socket.SendAsync((byte[])[.. header, .. hello]);
 
-        // The answer starts in the same way; in a refusal, its first field would be set.
-        byte[] welcome = new byte[4096];
-        int count = await intruder._socket.ReceiveAsync(welcome);
-        Assert.True(count > 12 && welcome[12] != 0x08, $"{target.Name} refuses {name}: {Encoding.UTF8.GetString(welcome, 0, count)}");
-        return intruder;
+        // The response starts in the same way; in a refusal, its first field would be set.
+        byte[] handshake = new byte[4096];
+        int count = await connection._socket.ReceiveAsync(handshake);
+        Assert.True(count > 12 && handshake[12] != 0x08, $"{target.Name} refuses {name}: {Encoding.UTF8.GetString(handshake, 0, count)}");
+        return connection;
     }
 
     /// <summary>Sends a whole message.</summary>

@@ -8,13 +8,13 @@ namespace RaftStore.Mutants;
 /// <param name="IsHanging">Whether it was killed for being silent too long.</param>
 /// <param name="Seed">The last seed that it announced; 0 for none.</param>
 /// <param name="Lines">What it printed, without the seeds.</param>
-internal sealed record Watched(int ExitCode, bool IsHanging, ulong Seed, IReadOnlyList<string> Lines)
+internal sealed record ProcessResult(int ExitCode, bool IsHanging, ulong Seed, IReadOnlyList<string> Lines)
 {
     private const string SeedLine = "seed ";
 
     /// <summary>Runs <c>dotnet</c> with these arguments.</summary>
     /// <param name="mutant">The mutant to switch on; null for none.</param>
-    public static async Task<Watched> RunAsync(string directory, string? mutant, string maxHeapBytes, TimeSpan maxSilence, IReadOnlyList<string> words)
+    public static async Task<ProcessResult> RunAsync(string directory, string? mutant, string maxHeapBytes, TimeSpan maxSilence, IReadOnlyList<string> words)
     {
         ProcessStartInfo start = new("dotnet", words) { WorkingDirectory = directory, RedirectStandardOutput = true, RedirectStandardError = true };
         start.Environment["DOTNET_GCHeapHardLimit"] = maxHeapBytes;
@@ -52,6 +52,6 @@ internal sealed record Watched(int ExitCode, bool IsHanging, ulong Seed, IReadOn
 
         await process.WaitForExitAsync();
         lines.AddRange((await errors).Split('\n', StringSplitOptions.RemoveEmptyEntries));
-        return new Watched(process.ExitCode, isHanging, seed, lines);
+        return new ProcessResult(process.ExitCode, isHanging, seed, lines);
     }
 }
