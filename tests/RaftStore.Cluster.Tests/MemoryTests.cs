@@ -32,7 +32,8 @@ public sealed class MemoryTests
         await cluster.HoldsAsync("nothing but refusals", async () => await load.WriteAsync(cluster, 8) == 0, Deadline);
 
         Assert.Equal(100, load.Acknowledged.Count);
-        Assert.All(load.Refused, response => Assert.True(response.Status == 507 && response.Body.Contains("--max-memory", StringComparison.Ordinal), $"{response}"));
+        Assert.All(load.Refused,
+            response => Assert.True(response.Status == 507 && response.Body.Contains("--max-memory", StringComparison.Ordinal), $"{response}"));
         Assert.Equal(256 << 20, (await poor.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").GetProperty("limitBytes").GetInt64());
         await load.IsReadAsync(cluster, poor);
 

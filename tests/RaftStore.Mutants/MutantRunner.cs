@@ -105,7 +105,8 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
     {
         string library = $"tests/{tests[0].Project}/bin/Mutants/net10.0/{tests[0].Project}.dll";
         string filter = string.Join('|', tests.Select(test => $"FullyQualifiedName~{test.Name}"));
-        return ProcessResult.RunAsync(repository, mutant, MaxHeapBytes, MaxSilence, ["test", library, "--logger", "console;verbosity=minimal", "--filter", filter]);
+        return ProcessResult.RunAsync(repository, mutant, MaxHeapBytes, MaxSilence,
+            ["test", library, "--logger", "console;verbosity=minimal", "--filter", filter]);
     }
 
     private static string Describe(ProcessResult run)
