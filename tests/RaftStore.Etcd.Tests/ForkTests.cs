@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;
 

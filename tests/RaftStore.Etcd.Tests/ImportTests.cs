@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Grpc.Core;
-using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;
 

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Grpc.Core;
-using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;
 

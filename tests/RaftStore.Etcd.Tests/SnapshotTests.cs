@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
-using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Etcd.Tests;
 

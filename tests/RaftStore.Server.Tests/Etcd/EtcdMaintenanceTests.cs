@@ -8,7 +8,7 @@ using RaftStore.Node.Recovery;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
 

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
-using static RaftStore.Server.Tests.Etcd.EtcdCaller;
+using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Watches;
 
