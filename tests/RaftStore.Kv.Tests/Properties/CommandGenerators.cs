@@ -36,7 +36,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         (1, Positive.Select(revision => new KvCondition(KvConditionKind.ModRevisionIs, revision))));
 
     private static readonly Gen<PutLease> Lease = Gen.Frequency(
-        (5, Gen.Const(PutLease.None)), (1, Gen.Const(PutLease.Kept)), (1, Ttl.Select(PutLease.Lasting)), (5, LeaseId.Where(id => id != 0).Select(PutLease.Of)));
+        (5, Gen.Const(PutLease.None)), (1, Gen.Const(PutLease.Kept)), (1, Ttl.Select(PutLease.WithTtl)), (5, LeaseId.Where(id => id != 0).Select(PutLease.Of)));
 
     /// <summary>Short values, under the first, the last and the longest key among others.</summary>
     internal static CommandGenerators Small { get; } = new(
