@@ -13,19 +13,19 @@ public sealed class NodeClock
     public const double MaxFactor = 10;
 
     private readonly Lock _gate = new();
-    private Leg _leg = new(0, 0, 1);
+    private Segment _segment = new(0, 0, 1);
 
     /// <summary>The machine's monotonic milliseconds.</summary>
     public static long SystemMs => Stopwatch.GetTimestamp() / (Stopwatch.Frequency / 1000);
 
     /// <summary>The time on this clock, in milliseconds. It never goes backwards.</summary>
-    public long NowMs => Volatile.Read(ref _leg).At(SystemMs);
+    public long NowMs => Volatile.Read(ref _segment).At(SystemMs);
 
     /// <summary>The clock's speed relative to the machine's: 1.2 is a fifth faster. Changing it does not change the current time.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The value is below <see cref="MinFactor"/> or above <see cref="MaxFactor"/>.</exception>
     public double Factor
     {
-        get => Volatile.Read(ref _leg).Factor;
+        get => Volatile.Read(ref _segment).Factor;
         set
         {
             if (!(value is >= MinFactor and <= MaxFactor))
@@ -36,13 +36,13 @@ public sealed class NodeClock
             lock (_gate)
             {
                 long systemMs = SystemMs;
-                Volatile.Write(ref _leg, new Leg(systemMs, _leg.At(systemMs), value));
+                Volatile.Write(ref _segment, new Segment(systemMs, _segment.At(systemMs), value));
             }
         }
     }
 
     /// <summary>A period during which the speed stays the same.</summary>
-    private sealed record Leg(long FromSystemMs, long FromMs, double Factor)
+    private sealed record Segment(long FromSystemMs, long FromMs, double Factor)
     {
         public long At(long systemMs) => FromMs + (long)((systemMs - FromSystemMs) * Factor);
     }

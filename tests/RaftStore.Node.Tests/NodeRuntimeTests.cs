@@ -47,16 +47,16 @@ public sealed class NodeRuntimeTests
     {
         using ThreadedCluster cluster = Started(1);
         Replica replica = (await cluster.LeaderAsync().WaitAsync(Limit)).Replica;
-        int onPump = 0;
+        int onLoop = 0;
         for (int i = 0; i < 200; i++)
         {
             await replica.WriteAsync(TestCluster.Put("k", $"{i}"), NodeClock.SystemMs + 30_000, ResumeOn.EventLoop);
-            onPump += NodeRuntime.IsEventLoopThread ? 1 : 0;
+            onLoop += NodeRuntime.IsEventLoopThread ? 1 : 0;
             await Task.Yield();
         }
 
         // For the other writes, the answer was there before this test began to wait, so it stayed on its own thread.
-        Assert.NotEqual(0, onPump);
+        Assert.NotEqual(0, onLoop);
     }
 
     [Fact]

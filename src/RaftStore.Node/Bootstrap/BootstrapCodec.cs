@@ -62,8 +62,8 @@ public static class BootstrapCodec
             Challenge = message.Challenge,
             Echo = message.Echo,
             InitialMembers = new Configuration(message.InitialMembers
-                .OrderBy(founder => founder.Name, StringComparer.Ordinal)
-                .Select(founder => new Member(new NodeId(++id), founder.Name, founder.PeerAddress, ClientAddress: ""))),
+                .OrderBy(member => member.Name, StringComparer.Ordinal)
+                .Select(member => new Member(new NodeId(++id), member.Name, member.PeerAddress, ClientAddress: ""))),
             Cluster = new ClusterId(message.ClusterId),
             IsFormed = message.Formed,
             Met = message.Met,
@@ -98,9 +98,9 @@ public static class BootstrapCodec
             return $"it lists {message.InitialMembers.Length} founders, and {message.Met.Length} as met, but only 1 to {MaxInitialMembers} are allowed";
         }
 
-        bool areFoundersSane = message.InitialMembers.All(founder => IsName(founder.Name) && founder.PeerAddress.Length is > 0 and <= MaxAddressLength)
-            && message.InitialMembers.Select(founder => founder.Name).Distinct(StringComparer.Ordinal).Count() == message.InitialMembers.Length;
-        if (!areFoundersSane || !message.Met.All(IsName))
+        bool areMembersValid = message.InitialMembers.All(member => IsName(member.Name) && member.PeerAddress.Length is > 0 and <= MaxAddressLength)
+            && message.InitialMembers.Select(member => member.Name).Distinct(StringComparer.Ordinal).Count() == message.InitialMembers.Length;
+        if (!areMembersValid || !message.Met.All(IsName))
         {
             return "a name or an address in it is missing, too long or duplicated";
         }

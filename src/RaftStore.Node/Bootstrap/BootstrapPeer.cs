@@ -19,25 +19,25 @@ internal sealed class BootstrapPeer(Member member)
     public ulong Echo { get; private set; }
 
     /// <summary>The latest of its messages that is believed, or null.</summary>
-    public BootstrapStatus? Believed { get; private set; }
+    public BootstrapStatus? Verified { get; private set; }
 
     /// <summary>When it was last heard, in monotonic milliseconds; -1 for never.</summary>
     public long LastHeardMs { get; private set; } = -1;
 
     /// <summary>Why it cannot be reached now, for people to read; null if nothing is known to be wrong.</summary>
-    public string? Trouble { get; set; }
+    public string? Error { get; set; }
 
     /// <summary>Handles one of its messages.</summary>
     /// <returns>True if this changed what is known about it, or what it must be told.</returns>
-    public bool Receive(BootstrapStatus status, long nowMs, Func<ulong> draw)
+    public bool Receive(BootstrapStatus status, long nowMs, Func<ulong> random)
     {
-        bool isNewLife = status.Incarnation != _incarnation || Challenge == 0;
-        if (isNewLife)
+        bool isNewIncarnation = status.Incarnation != _incarnation || Challenge == 0;
+        if (isNewIncarnation)
         {
             _incarnation = status.Incarnation;
             _lastSequence = long.MinValue;
-            Challenge = DrawNonZero(draw);
-            Believed = null;
+            Challenge = NextNonZero(random);
+            Verified = null;
         }
         else if (status.Sequence <= _lastSequence)
         {
@@ -46,29 +46,29 @@ internal sealed class BootstrapPeer(Member member)
 
         _lastSequence = status.Sequence;
         LastHeardMs = nowMs;
-        Trouble = null;
+        Error = null;
         bool hasNewEcho = Echo != status.Challenge;
         Echo = status.Challenge;
         if (status.Echo != Challenge)
         {
-            return isNewLife || hasNewEcho;
+            return isNewIncarnation || hasNewEcho;
         }
 
-        BootstrapStatus? before = Believed;
-        Believed = status;
-        return isNewLife || hasNewEcho || before is null || SaysSomethingElse(before, status);
+        BootstrapStatus? before = Verified;
+        Verified = status;
+        return isNewIncarnation || hasNewEcho || before is null || Differs(before, status);
     }
 
-    private static bool SaysSomethingElse(BootstrapStatus before, BootstrapStatus now) =>
+    private static bool Differs(BootstrapStatus before, BootstrapStatus now) =>
         before.Cluster != now.Cluster || before.IsFormed != now.IsFormed || before.Met.Length != now.Met.Length
         || !InitialCluster.AreEqual(before.InitialMembers, now.InitialMembers);
 
-    private static ulong DrawNonZero(Func<ulong> draw)
+    private static ulong NextNonZero(Func<ulong> random)
     {
         ulong value;
         do
         {
-            value = draw();
+            value = random();
         }
         while (value == 0);
         return value;

@@ -32,8 +32,8 @@ namespace RaftStore.Node.Bootstrap;
 public sealed class BootstrapProtocol
 {
     private readonly string _name;
-    private readonly Configuration _founders;
-    private readonly Func<ulong> _draw;
+    private readonly Configuration _initialMembers;
+    private readonly Func<ulong> _random;
     private readonly ulong _incarnation;
     private readonly ImmutableArray<BootstrapPeer> _others;
     private readonly Member _coordinator;
@@ -43,16 +43,16 @@ public sealed class BootstrapProtocol
     private long _sequence;
 
     /// <summary>Starts from what is on disk.</summary>
-    /// <param name="name">This node; one of <paramref name="founders"/>.</param>
-    /// <param name="founders">The founding list, made by <see cref="InitialCluster.Create"/>.</param>
+    /// <param name="name">This node; one of <paramref name="initialMembers"/>.</param>
+    /// <param name="initialMembers">The founding list, made by <see cref="InitialCluster.Create"/>.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
-    /// <param name="draw">Returns random numbers that nobody can guess or repeat.</param>
+    /// <param name="random">Returns random numbers that nobody can guess or repeat.</param>
     /// <exception cref="ArgumentException">This node is not among the founders, or the identity is another node's.</exception>
-    public BootstrapProtocol(string name, Configuration founders, NodeIdentity? identity, Func<ulong> draw)
+    public BootstrapProtocol(string name, Configuration initialMembers, NodeIdentity? identity, Func<ulong> random)
     {
-        if (founders.FindByName(name) is null)
+        if (initialMembers.FindByName(name) is null)
         {
-            throw new ArgumentException($"{name} is not one of the founders.", nameof(founders));
+            throw new ArgumentException($"{name} is not one of the founders.", nameof(initialMembers));
         }
 
         if (identity is not null && !string.Equals(identity.Name, name, StringComparison.Ordinal))
@@ -61,19 +61,19 @@ public sealed class BootstrapProtocol
         }
 
         _name = name;
-        _founders = founders;
+        _initialMembers = initialMembers;
         _identity = identity;
-        _draw = draw;
-        _incarnation = draw();
-        _coordinator = founders.Voters[0];
-        _others = [.. founders.Voters.Where(member => !IsMe(member.Name)).Select(member => new BootstrapPeer(member))];
+        _random = random;
+        _incarnation = random();
+        _coordinator = initialMembers.Voters[0];
+        _others = [.. initialMembers.Voters.Where(member => !IsMe(member.Name)).Select(member => new BootstrapPeer(member))];
     }
 
     /// <summary>The founders other than this node, sorted by name.</summary>
     public IEnumerable<Member> Others => _others.Select(other => other.Member);
 
     /// <summary>True if one of them belongs to a formed cluster.</summary>
-    public bool HasMetFormed => _others.Any(other => other.Believed is { IsFormed: true });
+    public bool HasMetFormed => _others.Any(other => other.Verified is { IsFormed: true });
 
     /// <summary>The status to send to a founder now.</summary>
     public BootstrapStatus StatusFor(string peer) => MakeStatus(peer, Find(peer)?.Challenge ?? 0, Find(peer)?.Echo ?? 0);
@@ -81,18 +81,18 @@ public sealed class BootstrapProtocol
     /// <summary>Handles a message from a founder, or from a node that believes it is one.</summary>
     /// <returns>True if the others should hear from this node again at once.</returns>
     public bool Receive(BootstrapStatus status, long nowMs) =>
-        string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _draw);
+        string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
 
     /// <summary>The answer to a node that is not in this node's list. It shows that node how the lists differ.</summary>
     public BootstrapStatus ResponseTo(BootstrapStatus status) =>
         Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
 
     /// <summary>Records why a founder cannot be reached. Only <see cref="Describe"/> uses this.</summary>
-    public void RecordError(string peer, string trouble)
+    public void RecordError(string peer, string error)
     {
         if (Find(peer) is { } known)
         {
-            known.Trouble = trouble;
+            known.Error = error;
         }
     }
 
@@ -144,7 +144,7 @@ public sealed class BootstrapProtocol
     }
 
     /// <summary>What this node is waiting for, in one sentence.</summary>
-    public string Describe(long nowMs) => BootstrapReport.Describe(_name, _founders, _others, _identity, nowMs);
+    public string Describe(long nowMs) => BootstrapReport.Describe(_name, _initialMembers, _others, _identity, nowMs);
 
     private BootstrapStatus MakeStatus(string to, ulong challenge, ulong echo) => new()
     {
@@ -154,7 +154,7 @@ public sealed class BootstrapProtocol
         Sequence = ++_sequence,
         Challenge = challenge,
         Echo = echo,
-        InitialMembers = _identity is { State: BootstrapPhase.Formed } ? _identity.InitialMembers : _founders,
+        InitialMembers = _identity is { State: BootstrapPhase.Formed } ? _identity.InitialMembers : _initialMembers,
         Cluster = _identity is { State: BootstrapPhase.Formed } ? _identity.Cluster : ConfirmedCluster,
         IsFormed = _identity is { State: BootstrapPhase.Formed },
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
@@ -163,7 +163,7 @@ public sealed class BootstrapProtocol
     /// <summary>The cluster that this node's disk confirms for its founding list. This stays true while another identity is being written, because a
     /// confirmation only says that its sender was durably forming the cluster at some time.</summary>
     private ClusterId ConfirmedCluster =>
-        _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _founders)
+        _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _initialMembers)
             ? _identity.Cluster
             : ClusterId.None;
 
@@ -176,7 +176,7 @@ public sealed class BootstrapProtocol
 
         foreach (BootstrapPeer other in _others)
         {
-            if (other.Believed is { IsFormed: true } status && status.Cluster == _identity.Cluster)
+            if (other.Verified is { IsFormed: true } status && status.Cluster == _identity.Cluster)
             {
                 return _identity with { State = BootstrapPhase.Formed };
             }
@@ -187,7 +187,7 @@ public sealed class BootstrapProtocol
 
     private NodeIdentity? Coordinate()
     {
-        if (!_others.All(other => IsMet(other) && HasMetEverybody(other.Believed!)))
+        if (!_others.All(other => IsMet(other) && HasMetEverybody(other.Verified!)))
         {
             return null;
         }
@@ -195,24 +195,24 @@ public sealed class BootstrapProtocol
         ClusterId cluster = ConfirmedCluster;
         if (cluster == ClusterId.None)
         {
-            return MakeForming(DrawCluster());
+            return MakeForming(NewClusterId());
         }
 
-        return _others.All(other => other.Believed!.Cluster == cluster) ? _identity! with { State = BootstrapPhase.Formed } : null;
+        return _others.All(other => other.Verified!.Cluster == cluster) ? _identity! with { State = BootstrapPhase.Formed } : null;
     }
 
     private NodeIdentity? FollowCoordinator()
     {
         BootstrapPeer coordinator = Find(_coordinator.Name)!;
-        bool isAsked = IsMet(coordinator) && coordinator.Believed!.Cluster != ClusterId.None && coordinator.Believed.Cluster != ConfirmedCluster;
-        return isAsked ? MakeForming(coordinator.Believed!.Cluster) : null;
+        bool isProposed = IsMet(coordinator) && coordinator.Verified!.Cluster != ClusterId.None && coordinator.Verified.Cluster != ConfirmedCluster;
+        return isProposed ? MakeForming(coordinator.Verified!.Cluster) : null;
     }
 
     private string? FindReasonToStop()
     {
         foreach (BootstrapPeer other in _others)
         {
-            if (other.Believed is { IsFormed: true } status && status.InitialMembers.FindByName(_name) is not null)
+            if (other.Verified is { IsFormed: true } status && status.InitialMembers.FindByName(_name) is not null)
             {
                 string mine = _identity is null ? "is empty" : $"belongs to cluster {_identity.Cluster}, which was never formed";
                 return $"the data directory of this node {mine}, but the formed cluster {status.Cluster} already has a member named {_name}"
@@ -226,24 +226,24 @@ public sealed class BootstrapProtocol
     }
 
     private NodeIdentity MakeForming(ClusterId cluster) =>
-        new(cluster, _founders.FindByName(_name)!.Id, _name, BootstrapPhase.Forming, _founders);
+        new(cluster, _initialMembers.FindByName(_name)!.Id, _name, BootstrapPhase.Forming, _initialMembers);
 
-    private ClusterId DrawCluster()
+    private ClusterId NewClusterId()
     {
         ClusterId cluster;
         do
         {
-            cluster = new ClusterId(_draw());
+            cluster = new ClusterId(_random());
         }
         while (cluster == ClusterId.None);
         return cluster;
     }
 
     private bool IsMet(BootstrapPeer other) =>
-        other.Believed is { IsFormed: false } status && InitialCluster.AreEqual(status.InitialMembers, _founders);
+        other.Verified is { IsFormed: false } status && InitialCluster.AreEqual(status.InitialMembers, _initialMembers);
 
     private bool HasMetEverybody(BootstrapStatus status) =>
-        _founders.Voters.All(member => string.Equals(member.Name, status.From, StringComparison.Ordinal) || status.Met.Contains(member.Name));
+        _initialMembers.Voters.All(member => string.Equals(member.Name, status.From, StringComparison.Ordinal) || status.Met.Contains(member.Name));
 
     private bool IsMe(string name) => string.Equals(name, _name, StringComparison.Ordinal);
 

@@ -11,17 +11,17 @@ internal static class BootstrapReport
     /// <summary>How long a founder may be silent before the sentence calls it gone: several rounds of messages.</summary>
     private const long SilentAfterMs = 3000;
 
-    public static string Describe(string name, Configuration founders, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity, long nowMs) =>
-        DescribeMisfit(name, founders, others, identity)
+    public static string Describe(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity, long nowMs) =>
+        DescribeMismatch(name, initialMembers, others, identity)
         ?? DescribeMissing(others, nowMs)
-        ?? DescribeUnmet(founders, others)
-        ?? DescribeConfirmations(name, founders, others, identity);
+        ?? DescribeUnmet(initialMembers, others)
+        ?? DescribeConfirmations(name, initialMembers, others, identity);
 
-    private static string? DescribeMisfit(string name, Configuration founders, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity)
+    private static string? DescribeMismatch(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity)
     {
         foreach (BootstrapPeer other in others)
         {
-            if (other.Believed is not { } status || (status.IsFormed && status.Cluster == identity?.Cluster))
+            if (other.Verified is not { } status || (status.IsFormed && status.Cluster == identity?.Cluster))
             {
                 continue;
             }
@@ -32,7 +32,7 @@ internal static class BootstrapReport
                     + " correct this node's --cluster, or, after a restore, add it there with kvctl member add";
             }
 
-            if (InitialCluster.DescribeDifference(founders, status.InitialMembers, name, other.Member.Name) is { } difference)
+            if (InitialCluster.DescribeDifference(initialMembers, status.InitialMembers, name, other.Member.Name) is { } difference)
             {
                 return $"the lists of founders differ: {difference}; start both with the same --cluster";
             }
@@ -46,24 +46,24 @@ internal static class BootstrapReport
         List<string> missing = [];
         foreach (BootstrapPeer other in others)
         {
-            bool isSilent = other.Believed is null || nowMs - other.LastHeardMs > SilentAfterMs;
+            bool isSilent = other.Verified is null || nowMs - other.LastHeardMs > SilentAfterMs;
             if (isSilent)
             {
-                string trouble = other.Trouble is null ? "" : $": {other.Trouble}";
-                missing.Add($"{other.Member.Name} ({other.Member.PeerAddress}{trouble})");
+                string error = other.Error is null ? "" : $": {other.Error}";
+                missing.Add($"{other.Member.Name} ({other.Member.PeerAddress}{error})");
             }
         }
 
         return missing.Count == 0 ? null : $"waiting to meet {string.Join(", ", missing)}";
     }
 
-    private static string? DescribeUnmet(Configuration founders, ImmutableArray<BootstrapPeer> others)
+    private static string? DescribeUnmet(Configuration initialMembers, ImmutableArray<BootstrapPeer> others)
     {
         foreach (BootstrapPeer other in others)
         {
-            foreach (Member member in founders.Voters)
+            foreach (Member member in initialMembers.Voters)
             {
-                if (member != other.Member && !other.Believed!.Met.Contains(member.Name))
+                if (member != other.Member && !other.Verified!.Met.Contains(member.Name))
                 {
                     return $"waiting for {other.Member.Name} to meet {member.Name} ({member.PeerAddress})";
                 }
@@ -73,9 +73,9 @@ internal static class BootstrapReport
         return null;
     }
 
-    private static string DescribeConfirmations(string name, Configuration founders, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity)
+    private static string DescribeConfirmations(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity)
     {
-        string coordinator = founders.Voters[0].Name;
+        string coordinator = initialMembers.Voters[0].Name;
         if (!string.Equals(coordinator, name, StringComparison.Ordinal))
         {
             return identity is null
@@ -83,7 +83,7 @@ internal static class BootstrapReport
                 : $"this node has confirmed cluster {identity.Cluster}; waiting for {coordinator} to hear from every founder";
         }
 
-        IEnumerable<string> open = others.Where(other => identity is null || other.Believed!.Cluster != identity.Cluster).Select(other => other.Member.Name);
+        IEnumerable<string> open = others.Where(other => identity is null || other.Verified!.Cluster != identity.Cluster).Select(other => other.Member.Name);
         return $"all founders have met; waiting for {string.Join(", ", open)} to confirm";
     }
 }

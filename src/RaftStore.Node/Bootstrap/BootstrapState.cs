@@ -11,10 +11,10 @@ public sealed class BootstrapState
 {
     private readonly Lock _gate = new();
     private readonly PeerInfo _self;
-    private readonly PeerDiscovery? _search;
+    private readonly PeerDiscovery? _discovery;
 
     // Under _gate.
-    private Configuration? _founders;
+    private Configuration? _initialMembers;
     private NodeIdentity? _identity;
     private bool _joins;
     private ulong _instance;
@@ -22,21 +22,21 @@ public sealed class BootstrapState
 
     /// <summary>Starts from what is on disk.</summary>
     /// <param name="self">The node's name, life and addresses.</param>
-    /// <param name="search">Its search; null for a node that was given a list of founders or a cluster to join.</param>
+    /// <param name="discovery">Its search; null for a node that was given a list of founders or a cluster to join.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
-    /// <param name="given">The configured list of founders; null for none.</param>
-    public BootstrapState(PeerInfo self, PeerDiscovery? search, NodeIdentity? identity, Configuration? given)
+    /// <param name="configured">The configured list of founders; null for none.</param>
+    public BootstrapState(PeerInfo self, PeerDiscovery? discovery, NodeIdentity? identity, Configuration? configured)
     {
         _self = self;
-        _search = search;
+        _discovery = discovery;
         _identity = identity;
 
         // A formed node answers founders that were away. A forming one continues with the list on its disk.
-        bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || search is not null);
-        _founders = hasOwnList ? new Configuration(identity!.InitialMembers.Members) : given;
+        bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || discovery is not null);
+        _initialMembers = hasOwnList ? new Configuration(identity!.InitialMembers.Members) : configured;
         if (identity is { State: BootstrapPhase.Forming })
         {
-            search?.Fix(_founders!);
+            discovery?.Pin(_initialMembers!);
         }
     }
 
@@ -47,16 +47,16 @@ public sealed class BootstrapState
         {
             lock (_gate)
             {
-                return _founders;
+                return _initialMembers;
             }
         }
     }
 
     /// <summary>How this node introduces itself to one that asks on the peer port. A node that searches knows the asker from now on.</summary>
-    /// <param name="asker">The asker's name.</param>
-    /// <param name="askersAddress">The asker's peer address as it gives it; may be empty.</param>
+    /// <param name="sender">The asker's name.</param>
+    /// <param name="senderAddress">The asker's peer address as it gives it; may be empty.</param>
     /// <param name="nowMs">The monotonic time.</param>
-    public PeerInfo RespondToProbe(string asker, string askersAddress, long nowMs)
+    public PeerInfo RespondToProbe(string sender, string senderAddress, long nowMs)
     {
         lock (_gate)
         {
@@ -70,13 +70,13 @@ public sealed class BootstrapState
                 return _self with { Stage = NodeStage.Joining, Instance = _instance };
             }
 
-            if (_search is not null && _identity is null)
+            if (_discovery is not null && _identity is null)
             {
-                (Configuration? choice, bool isFirm) = _search.Answer(asker, askersAddress, nowMs);
-                return _self with { Stage = NodeStage.Discovering, Expect = _search.Expect, InitialMembers = choice, IsFirm = isFirm };
+                (Configuration? choice, bool isFirm) = _discovery.RespondToProbe(sender, senderAddress, nowMs);
+                return _self with { Stage = NodeStage.Discovering, Expect = _discovery.Expect, InitialMembers = choice, IsFirm = isFirm };
             }
 
-            return _founders is null ? _self : _self with { Stage = NodeStage.Forming, InitialMembers = _founders, IsFirm = true };
+            return _initialMembers is null ? _self : _self with { Stage = NodeStage.Forming, InitialMembers = _initialMembers, IsFirm = true };
         }
     }
 
@@ -87,8 +87,8 @@ public sealed class BootstrapState
         {
             switch (step.Action)
             {
-                case DiscoveryAction.Bootstrap when _founders is null:
-                    _founders = step.InitialMembers;
+                case DiscoveryAction.Bootstrap when _initialMembers is null:
+                    _initialMembers = step.InitialMembers;
                     return BootstrapTransition.Start;
                 case DiscoveryAction.Release:
                     return BootstrapTransition.Abort;
@@ -108,10 +108,10 @@ public sealed class BootstrapState
     {
         lock (_gate)
         {
-            _founders = null;
+            _initialMembers = null;
             if (_identity is { State: BootstrapPhase.Forming })
             {
-                _search?.Fix(_identity.InitialMembers);
+                _discovery?.Pin(_identity.InitialMembers);
             }
         }
     }
@@ -122,7 +122,7 @@ public sealed class BootstrapState
         lock (_gate)
         {
             _identity = identity;
-            _search?.Fix(identity.InitialMembers);
+            _discovery?.Pin(identity.InitialMembers);
         }
     }
 

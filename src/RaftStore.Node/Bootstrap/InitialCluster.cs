@@ -9,12 +9,12 @@ public static class InitialCluster
     /// <summary>Sorts the founders by name (ordinal) and gives them the ids 1…n. So every node with the same list, in whatever order, gives every
     /// founder the same id.</summary>
     /// <exception cref="ArgumentException">There is no founder, or a name occurs twice.</exception>
-    public static Configuration Create(IEnumerable<(string Name, string PeerAddress)> founders)
+    public static Configuration Create(IEnumerable<(string Name, string PeerAddress)> initialMembers)
     {
         uint id = 0;
-        return new Configuration(founders
-            .OrderBy(founder => founder.Name, StringComparer.Ordinal)
-            .Select(founder => new Member(new NodeId(++id), founder.Name, founder.PeerAddress, ClientAddress: "")));
+        return new Configuration(initialMembers
+            .OrderBy(member => member.Name, StringComparer.Ordinal)
+            .Select(member => new Member(new NodeId(++id), member.Name, member.PeerAddress, ClientAddress: "")));
     }
 
     /// <summary>The member with that name, or null.</summary>

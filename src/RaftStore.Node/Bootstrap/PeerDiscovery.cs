@@ -31,25 +31,25 @@ public sealed class PeerDiscovery
     private readonly Lock _gate = new();
     private readonly string _name;
     private readonly string _peerAddress;
-    private readonly ulong _life;
+    private readonly ulong _incarnation;
     private readonly int _expect;
     private readonly SortedDictionary<string, Candidate> _known = new(StringComparer.Ordinal);
     private Configuration? _choice;
     private bool _isFirm;
-    private bool _isFixed;
+    private bool _isPinned;
     private bool _joins;
     private int _dissentingRounds;
 
     /// <summary>Starts without a choice.</summary>
     /// <param name="name">This node.</param>
     /// <param name="peerAddress">Its peer address, host:port.</param>
-    /// <param name="life">A random number for this start of the process.</param>
+    /// <param name="incarnation">A random number for this start of the process.</param>
     /// <param name="expect">The number of founders; 0 for a node that only joins.</param>
-    public PeerDiscovery(string name, string peerAddress, ulong life, int expect)
+    public PeerDiscovery(string name, string peerAddress, ulong incarnation, int expect)
     {
         _name = name;
         _peerAddress = peerAddress;
-        _life = life;
+        _incarnation = incarnation;
         _expect = expect;
     }
 
@@ -57,16 +57,16 @@ public sealed class PeerDiscovery
     public int Expect => _expect;
 
     /// <summary>Answers a node that asks with this node's choice and whether it is firm. From now on this node knows the asker.</summary>
-    /// <param name="asker">The asker's name.</param>
+    /// <param name="sender">The asker's name.</param>
     /// <param name="peerAddress">The asker's peer address as it gives it; may be empty.</param>
     /// <param name="nowMs">The monotonic time.</param>
-    public (Configuration? Choice, bool IsFirm) Answer(string asker, string peerAddress, long nowMs)
+    public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string peerAddress, long nowMs)
     {
         lock (_gate)
         {
-            if (asker != _name && peerAddress.Length > 0 && !_known.ContainsKey(asker) && _known.Count < MaxProbed)
+            if (sender != _name && peerAddress.Length > 0 && !_known.ContainsKey(sender) && _known.Count < MaxProbed)
             {
-                _known.Add(asker, new Candidate(peerAddress, nowMs));
+                _known.Add(sender, new Candidate(peerAddress, nowMs));
             }
 
             return (_choice, _isFirm);
@@ -74,26 +74,26 @@ public sealed class PeerDiscovery
     }
 
     /// <summary>Makes that list this node's choice forever, because the data directory records its founding.</summary>
-    public void Fix(Configuration founders)
+    public void Pin(Configuration initialMembers)
     {
         lock (_gate)
         {
-            (_choice, _isFirm, _isFixed) = (founders, true, true);
+            (_choice, _isFirm, _isPinned) = (initialMembers, true, true);
         }
     }
 
     /// <summary>The addresses to ask in the next round.</summary>
-    /// <param name="shown">The addresses that DNS lists, host:port.</param>
-    public ImmutableArray<string> AddressesToProbe(IEnumerable<string> shown)
+    /// <param name="listed">The addresses that DNS lists, host:port.</param>
+    public ImmutableArray<string> AddressesToProbe(IEnumerable<string> listed)
     {
         lock (_gate)
         {
             foreach (Candidate candidate in _known.Values)
             {
-                candidate.IsAsked = true;
+                candidate.WasProbed = true;
             }
 
-            return [.. shown
+            return [.. listed
                 .Concat(_known.Values.Select(candidate => candidate.Address))
                 .Where(address => address != _peerAddress)
                 .Distinct(StringComparer.Ordinal)
@@ -102,28 +102,28 @@ public sealed class PeerDiscovery
     }
 
     /// <summary>Decides what to do after a round.</summary>
-    /// <param name="answers">The result for each address from <see cref="AddressesToProbe"/>.</param>
-    /// <param name="shown">The addresses that DNS lists, host:port.</param>
-    /// <param name="trouble">Why DNS lists nobody; empty if it answered.</param>
+    /// <param name="results">The result for each address from <see cref="AddressesToProbe"/>.</param>
+    /// <param name="listed">The addresses that DNS lists, host:port.</param>
+    /// <param name="error">Why DNS lists nobody; empty if it answered.</param>
     /// <param name="nowMs">The monotonic time.</param>
-    public DiscoveryStep CompleteRound(IReadOnlyList<ProbeResult> answers, IReadOnlyCollection<string> shown, string trouble, long nowMs)
+    public DiscoveryStep CompleteRound(IReadOnlyList<ProbeResult> results, IReadOnlyCollection<string> listed, string error, long nowMs)
     {
         lock (_gate)
         {
-            PeerInfo[] others = [.. answers
-                .Where(answer => answer.Node is { } node && node.Incarnation != _life)
-                .Select(answer => answer.Node!)
+            PeerInfo[] others = [.. results
+                .Where(result => result.Node is { } node && node.Incarnation != _incarnation)
+                .Select(result => result.Node!)
                 .DistinctBy(node => (node.Name, node.Incarnation))];
-            Learn(answers, shown, nowMs);
-            return ConcludeFormed(others, nowMs) ?? ConcludeChoice(others, answers, trouble);
+            Learn(results, listed, nowMs);
+            return DecideIfFormed(others, nowMs) ?? DecideChoice(others, results, error);
         }
     }
 
-    private void Learn(IReadOnlyList<ProbeResult> answers, IReadOnlyCollection<string> shown, long nowMs)
+    private void Learn(IReadOnlyList<ProbeResult> results, IReadOnlyCollection<string> listed, long nowMs)
     {
-        foreach (ProbeResult answer in answers)
+        foreach (ProbeResult result in results)
         {
-            if (answer.Node is not { } node || node.Name == _name)
+            if (result.Node is not { } node || node.Name == _name)
             {
                 continue;
             }
@@ -134,12 +134,12 @@ public sealed class PeerDiscovery
             }
             else if (_known.Count < MaxProbed || _known.ContainsKey(node.Name))
             {
-                _known[node.Name] = new Candidate(node.PeerAddress.Length > 0 ? node.PeerAddress : answer.Address, nowMs) { Node = node, IsAsked = true };
+                _known[node.Name] = new Candidate(node.PeerAddress.Length > 0 ? node.PeerAddress : result.Address, nowMs) { Node = node, WasProbed = true };
             }
         }
 
         string[] forgotten = [.. _known
-            .Where(pair => nowMs - pair.Value.HeardMs > ForgottenAfterMs && !shown.Contains(pair.Value.Address))
+            .Where(pair => nowMs - pair.Value.HeardMs > ForgottenAfterMs && !listed.Contains(pair.Value.Address))
             .Select(pair => pair.Key)];
         foreach (string name in forgotten)
         {
@@ -147,11 +147,11 @@ public sealed class PeerDiscovery
         }
     }
 
-    private DiscoveryStep? ConcludeFormed(PeerInfo[] others, long nowMs)
+    private DiscoveryStep? DecideIfFormed(PeerInfo[] others, long nowMs)
     {
         PeerInfo[] formed = [.. others.Where(node => node.Stage == NodeStage.Formed)];
         bool isOurs = _isFirm && Array.TrueForAll(formed, node => _choice!.FindByName(node.Name) is not null);
-        if (formed.Length == 0 || _isFixed || isOurs)
+        if (formed.Length == 0 || _isPinned || isOurs)
         {
             return null;
         }
@@ -181,11 +181,11 @@ public sealed class PeerDiscovery
             [.. formed.Select(node => node.ClientAddress).Where(url => url.Length > 0).Order(StringComparer.Ordinal)]);
     }
 
-    private DiscoveryStep ConcludeChoice(PeerInfo[] others, IReadOnlyList<ProbeResult> answers, string trouble)
+    private DiscoveryStep DecideChoice(PeerInfo[] others, IReadOnlyList<ProbeResult> results, string error)
     {
         if (_isFirm)
         {
-            return ConcludeFirm(others);
+            return DecideIfFirm(others);
         }
 
         if (_joins)
@@ -195,7 +195,7 @@ public sealed class PeerDiscovery
 
         if (_expect == 0)
         {
-            return Wait($"no node of a formed cluster answers{(trouble.Length > 0 ? $" ({trouble})" : "")}; without --bootstrap-expect this node only joins");
+            return Wait($"no node of a formed cluster answers{(error.Length > 0 ? $" ({error})" : "")}; without --bootstrap-expect this node only joins");
         }
 
         if (DescribeConflict(others) is { } conflict)
@@ -208,18 +208,18 @@ public sealed class PeerDiscovery
         _choice = choice;
         if (choice is null)
         {
-            return Wait(DescribeFound(trouble));
+            return Wait(DescribeFound(error));
         }
 
-        ProbeResult? silent = answers.FirstOrDefault(answer => answer.Node is null or { Stage: NodeStage.Unknown });
+        ProbeResult? silent = results.FirstOrDefault(result => result.Node is null or { Stage: NodeStage.Unknown });
         if (silent is not null)
         {
-            return Wait($"{DescribeFound("")}; {silent.Address} does not answer ({silent.Trouble.TrimEnd('.')}). Every node that DNS lists must answer "
+            return Wait($"{DescribeFound("")}; {silent.Address} does not answer ({silent.Error.TrimEnd('.')}). Every node that DNS lists must answer "
                 + $"before a cluster is founded");
         }
 
         PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node) && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice)));
-        if (isNew || dissenter is not null || _known.Values.Any(candidate => !candidate.IsAsked))
+        if (isNew || dissenter is not null || _known.Values.Any(candidate => !candidate.WasProbed))
         {
             return Wait($"{DescribeFound("")}; waiting for {dissenter?.Name ?? "all"} to agree");
         }
@@ -234,13 +234,13 @@ public sealed class PeerDiscovery
         return new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), choice);
     }
 
-    private DiscoveryStep ConcludeFirm(PeerInfo[] others)
+    private DiscoveryStep DecideIfFirm(PeerInfo[] others)
     {
-        bool agrees = _choice!.Voters.All(founder => founder.Name == _name
-            || others.Any(node => node.Name == founder.Name
+        bool agrees = _choice!.Voters.All(member => member.Name == _name
+            || others.Any(node => node.Name == member.Name
                 && (node.Stage == NodeStage.Formed || (node.InitialMembers is { } choice && InitialCluster.AreEqual(choice, _choice)))));
         _dissentingRounds = agrees ? 0 : _dissentingRounds + 1;
-        return _isFixed || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
+        return _isPinned || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
     }
 
     /// <summary>The node is no longer firm. It keeps its choice for now, which may change only when the formation has ended.</summary>
@@ -277,25 +277,25 @@ public sealed class PeerDiscovery
         Configuration? firm = others
             .Where(node => node.InitialMembers is not null && (node.IsFirm || node.Stage == NodeStage.Forming))
             .Select(node => node.InitialMembers!)
-            .MinBy(founders => string.Join(',', founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}")), StringComparer.Ordinal);
+            .MinBy(initialMembers => string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")), StringComparer.Ordinal);
         if (firm is not null)
         {
             return firm;
         }
 
         (string Name, string PeerAddress)[] all = [.. _known
-            .Where(pair => pair.Value.IsFounder)
+            .Where(pair => pair.Value.IsEligible)
             .Select(pair => (pair.Key, pair.Value.Address))
             .Append((_name, _peerAddress))
-            .OrderBy(founder => founder.Item1, StringComparer.Ordinal)];
+            .OrderBy(member => member.Item1, StringComparer.Ordinal)];
         return all.Length < _expect ? null : InitialCluster.Create(all.Take(_expect));
     }
 
-    private string DescribeFound(string trouble)
+    private string DescribeFound(string error)
     {
-        string[] names = [.. _known.Where(pair => pair.Value.IsFounder).Select(pair => $"{pair.Key} ({pair.Value.Address})")
+        string[] names = [.. _known.Where(pair => pair.Value.IsEligible).Select(pair => $"{pair.Key} ({pair.Value.Address})")
             .Append($"{_name} ({_peerAddress})").Order(StringComparer.Ordinal)];
-        return $"found {names.Length} of {_expect}: {string.Join(", ", names)}{(trouble.Length > 0 ? $"; {trouble}" : "")}";
+        return $"found {names.Length} of {_expect}: {string.Join(", ", names)}{(error.Length > 0 ? $"; {error}" : "")}";
     }
 
     private static bool IsCandidate(PeerInfo node) => node.Stage == NodeStage.Forming || (node.Stage == NodeStage.Discovering && node.Expect > 0);
@@ -313,18 +313,18 @@ public sealed class PeerDiscovery
         public PeerInfo? Node { get; init; }
 
         /// <summary>Whether it could be a founder, according to its answer.</summary>
-        public bool IsFounder => Node is { } node && IsCandidate(node);
+        public bool IsEligible => Node is { } node && IsCandidate(node);
 
         /// <summary>Whether it was asked in the last round.</summary>
-        public bool IsAsked { get; set; }
+        public bool WasProbed { get; set; }
     }
 }
 
 /// <summary>The result for one address in a round.</summary>
 /// <param name="Address">The address, host:port.</param>
 /// <param name="Node">The node that answered, or null.</param>
-/// <param name="Trouble">Why nobody answered; otherwise empty.</param>
-public sealed record ProbeResult(string Address, PeerInfo? Node, string Trouble);
+/// <param name="Error">Why nobody answered; otherwise empty.</param>
+public sealed record ProbeResult(string Address, PeerInfo? Node, string Error);
 
 /// <summary>The next step of a node that searches.</summary>
 public enum DiscoveryAction
@@ -335,7 +335,7 @@ public enum DiscoveryAction
     /// <summary>Form the cluster of <see cref="DiscoveryStep.InitialMembers"/>, or continue doing so.</summary>
     Bootstrap,
 
-    /// <summary>End the current formation. If it has reached the disk, call <see cref="PeerDiscovery.Fix"/>.</summary>
+    /// <summary>End the current formation. If it has reached the disk, call <see cref="PeerDiscovery.Pin"/>.</summary>
     Release,
 
     /// <summary>Ask the cluster at <see cref="DiscoveryStep.Clients"/> to add this node.</summary>

@@ -31,41 +31,41 @@ public static class ProbeResponse
 
     /// <summary>Reads an answer.</summary>
     /// <exception cref="HandshakeException">It is a refusal, or malformed.</exception>
-    public static PeerInfo Parse(HandshakeResponse welcome)
+    public static PeerInfo Parse(HandshakeResponse response)
     {
-        if (welcome.Refusal != HandshakeRefusal.None)
+        if (response.Refusal != HandshakeRefusal.None)
         {
-            throw new HandshakeException($"refused ({welcome.Refusal}): {(welcome.Reason.Length <= HandshakeRules.MaxReasonLength ? welcome.Reason : "")}",
-                welcome.Refusal);
+            throw new HandshakeException($"refused ({response.Refusal}): {(response.Reason.Length <= HandshakeRules.MaxReasonLength ? response.Reason : "")}",
+                response.Refusal);
         }
 
-        bool isSane = NodeName.IsValid(welcome.Name)
-            && welcome.ClientAddress.Length <= HandshakeRules.MaxClientAddressLength
-            && welcome.PeerAddress.Length <= BootstrapCodec.MaxAddressLength
-            && welcome.Expect <= BootstrapCodec.MaxInitialMembers
-            && welcome.InitialMembers.Length <= BootstrapCodec.MaxInitialMembers
-            && welcome.InitialMembers.All(founder => NodeName.IsValid(founder.Name) && founder.PeerAddress.Length is > 0 and <= BootstrapCodec.MaxAddressLength)
-            && welcome.InitialMembers.Select(founder => founder.Name).Distinct(StringComparer.Ordinal).Count() == welcome.InitialMembers.Length;
-        if (!isSane)
+        bool isValid = NodeName.IsValid(response.Name)
+            && response.ClientAddress.Length <= HandshakeRules.MaxClientAddressLength
+            && response.PeerAddress.Length <= BootstrapCodec.MaxAddressLength
+            && response.Expect <= BootstrapCodec.MaxInitialMembers
+            && response.InitialMembers.Length <= BootstrapCodec.MaxInitialMembers
+            && response.InitialMembers.All(member => NodeName.IsValid(member.Name) && member.PeerAddress.Length is > 0 and <= BootstrapCodec.MaxAddressLength)
+            && response.InitialMembers.Select(member => member.Name).Distinct(StringComparer.Ordinal).Count() == response.InitialMembers.Length;
+        if (!isValid)
         {
             throw new HandshakeException("the answer has no name, or something in it is too long or duplicated");
         }
 
         return new PeerInfo
         {
-            Name = welcome.Name,
-            Stage = Enum.IsDefined(welcome.Stage) ? welcome.Stage : NodeStage.Unknown,
-            Incarnation = welcome.Incarnation,
-            Cluster = new ClusterId(welcome.ClusterId),
-            Id = new NodeId(welcome.NodeId),
-            PeerAddress = welcome.PeerAddress,
-            ClientAddress = welcome.ClientAddress,
-            Instance = welcome.Instance,
-            Expect = (int)welcome.Expect,
-            InitialMembers = welcome.InitialMembers.Length == 0 ? null : InitialCluster.Create(welcome.InitialMembers.Select(founder => (founder.Name, founder.PeerAddress))),
-            IsFirm = welcome.Firm,
-            UnservedAddresses = welcome.UnservedAddresses,
-            ExpectsSender = welcome.ExpectsSender,
+            Name = response.Name,
+            Stage = Enum.IsDefined(response.Stage) ? response.Stage : NodeStage.Unknown,
+            Incarnation = response.Incarnation,
+            Cluster = new ClusterId(response.ClusterId),
+            Id = new NodeId(response.NodeId),
+            PeerAddress = response.PeerAddress,
+            ClientAddress = response.ClientAddress,
+            Instance = response.Instance,
+            Expect = (int)response.Expect,
+            InitialMembers = response.InitialMembers.Length == 0 ? null : InitialCluster.Create(response.InitialMembers.Select(member => (member.Name, member.PeerAddress))),
+            IsFirm = response.Firm,
+            UnservedAddresses = response.UnservedAddresses,
+            ExpectsSender = response.ExpectsSender,
         };
     }
 }

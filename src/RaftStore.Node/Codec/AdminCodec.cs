@@ -12,15 +12,15 @@ internal static class AdminCodec
 
     private const int MaxNameLength = 63;
 
-    public static AdminRequestRecord ToRecord(AdminRequest question)
+    public static AdminRequestRecord ToRecord(AdminRequest request)
     {
         AdminRequestRecord record = new()
         {
-            RequestId = question.Id,
-            TimeoutMs = (uint)Math.Clamp(question.TimeoutMs, 0, uint.MaxValue),
-            IsRepeated = question.IsRepeated
+            RequestId = request.Id,
+            TimeoutMs = (uint)Math.Clamp(request.TimeoutMs, 0, uint.MaxValue),
+            IsRepeated = request.IsRepeated
         };
-        return question.Action switch
+        return request.Action switch
         {
             ChangeMembership { Change: AddLearner add } => record with { Add = ToRecord(add) },
             ChangeMembership { Change: PromoteLearner promote } => record with { Promote = promote.Id.Value },
@@ -28,16 +28,16 @@ internal static class AdminCodec
             ChangeMembership { Change: UpdateMember update } => record with { Update = ToRecord(update) },
             TransferLeadership transfer => record with { TransferTo = transfer.Target.Value },
             RepairState repair => record with { Repair = new RepairRecord { Id = repair.Member.Value, Trusts = repair.Trusts } },
-            _ => throw new NotSupportedException($"Unknown action {question.Action}."),
+            _ => throw new NotSupportedException($"Unknown action {request.Action}."),
         };
     }
 
-    public static AdminResponseRecord ToRecord(AdminResponse answer) => new()
+    public static AdminResponseRecord ToRecord(AdminResponse response) => new()
     {
-        RequestId = answer.Id,
-        Result = answer.Outcome is { } outcome ? (uint)outcome.Result : NotLeader,
-        Member = answer.Outcome?.Member.Value ?? 0,
-        Repair = answer.Outcome is { Repair: var repair } && repair != default ? ToRecord(repair) : null,
+        RequestId = response.Id,
+        Result = response.Outcome is { } outcome ? (uint)outcome.Result : NotLeader,
+        Member = response.Outcome?.Member.Value ?? 0,
+        Repair = response.Outcome is { Repair: var repair } && repair != default ? ToRecord(repair) : null,
     };
 
     /// <summary>Returns null if the bytes are malformed.</summary>
@@ -73,9 +73,9 @@ internal static class AdminCodec
             return true;
         }
 
-        bool isSound = record.Stage <= (uint)RepairStage.Lifting && IsNumber(record.Index) && IsNumber(record.ReceivedBytes) && IsNumber(record.LengthBytes);
-        repair = isSound ? new RepairStatus((RepairStage)record.Stage, record.Index, record.ReceivedBytes, record.LengthBytes) : default;
-        return isSound;
+        bool isValid = record.Stage <= (uint)RepairStage.Lifting && IsNumber(record.Index) && IsNumber(record.ReceivedBytes) && IsNumber(record.LengthBytes);
+        repair = isValid ? new RepairStatus((RepairStage)record.Stage, record.Index, record.ReceivedBytes, record.LengthBytes) : default;
+        return isValid;
     }
 
     private static bool IsNumber(long value) => value is >= 0 and <= FrameReader.MaxNumber;
@@ -109,7 +109,7 @@ internal static class AdminCodec
 
     private static AdminAction? ActionOf(AdminRequestRecord record) => record switch
     {
-        { Add: { } add } when IsSound(add) => new ChangeMembership(new AddLearner(
+        { Add: { } add } when IsValid(add) => new ChangeMembership(new AddLearner(
             add.Name,
             add.PeerAddress,
             add.ClientAddress,
@@ -118,7 +118,7 @@ internal static class AdminCodec
             add.Instance)),
         { Promote: { } learner } => new ChangeMembership(new PromoteLearner(new NodeId(learner))),
         { Remove: { } remove } => new ChangeMembership(new RemoveMember(new NodeId(remove.Id), remove.Force)),
-        { Update: { } update } when IsSound(update) => new ChangeMembership(new UpdateMember(
+        { Update: { } update } when IsValid(update) => new ChangeMembership(new UpdateMember(
             new NodeId(update.Id),
             update.PeerAddress,
             update.ClientAddress,
@@ -129,10 +129,10 @@ internal static class AdminCodec
         _ => null,
     };
 
-    private static bool IsSound(AddLearnerRecord add) => add.Name.Length is > 0 and <= MaxNameLength
+    private static bool IsValid(AddLearnerRecord add) => add.Name.Length is > 0 and <= MaxNameLength
         && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
 
-    private static bool IsSound(UpdateRecord update)
+    private static bool IsValid(UpdateRecord update)
         => update is
         {
             PeerAddress: null or { Length: <= ConfigurationCodec.MaxTextLength },

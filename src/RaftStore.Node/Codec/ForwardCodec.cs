@@ -46,11 +46,11 @@ internal static class ForwardCodec
     }
 
     /// <summary>Encodes a question.</summary>
-    public static PeerFrame Encode(Envelope envelope, ForwardQuery question)
+    public static PeerFrame Encode(Envelope envelope, ForwardQuery query)
     {
-        FrameWriter writer = new(FrameKind.ForwardQuery, envelope, sizeof(uint) + (question.Ids.Count * sizeof(ulong)));
-        writer.UInt32((uint)question.Ids.Count);
-        foreach (ulong id in question.Ids)
+        FrameWriter writer = new(FrameKind.ForwardQuery, envelope, sizeof(uint) + (query.Ids.Count * sizeof(ulong)));
+        writer.UInt32((uint)query.Ids.Count);
+        foreach (ulong id in query.Ids)
         {
             writer.UInt64(id);
         }
@@ -135,8 +135,8 @@ internal static class ForwardCodec
             ForwardOutcome outcome = (ForwardOutcome)reader.Byte();
             ReadOnlyMemory<byte> bytes = reader.Bytes(reader.UInt32());
             KvResult result = default;
-            bool sane = outcome == ForwardOutcome.Applied ? KvResult.TryRead(bytes.Span, out result) : outcome <= ForwardOutcome.LowOnMemory && bytes.IsEmpty;
-            if (reader.IsBroken || !sane)
+            bool isValid = outcome == ForwardOutcome.Applied ? KvResult.TryRead(bytes.Span, out result) : outcome <= ForwardOutcome.LowOnMemory && bytes.IsEmpty;
+            if (reader.IsBroken || !isValid)
             {
                 return null;
             }
@@ -149,7 +149,7 @@ internal static class ForwardCodec
     }
 
     /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>
-    public static ForwardQuery? DecodeQuestion(Envelope envelope, ref FrameReader reader)
+    public static ForwardQuery? DecodeQuery(Envelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
         if (count is 0 or > ForwardQuery.MaxIds || count * sizeof(ulong) != (uint)reader.Remaining)

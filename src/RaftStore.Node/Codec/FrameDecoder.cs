@@ -45,7 +45,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
         }
 
         FrameKind kind = (FrameKind)span[12];
-        if (span[13] != BodyVersion || FrameKinds.ChannelOf(kind) is not PeerChannel home)
+        if (span[13] != BodyVersion || FrameKinds.ChannelOf(kind) is not PeerChannel expected)
         {
             return $"a frame has kind {span[12]} and version {span[13]}, which this version does not know";
         }
@@ -55,7 +55,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             return $"a {kind} for group {PeerFrames.GroupOf(span)} arrived at group {group}";
         }
 
-        if (home != channel)
+        if (expected != channel)
         {
             return $"a {kind} arrived on the {channel} connection";
         }
@@ -100,18 +100,18 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             FrameKind.TimeoutNow => new TimeoutNow(from, to, term),
             FrameKind.ForwardRequest => ForwardCodec.DecodeRequest(envelope, ref reader),
             FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
-            FrameKind.ForwardQuery => ForwardCodec.DecodeQuestion(envelope, ref reader),
+            FrameKind.ForwardQuery => ForwardCodec.DecodeQuery(envelope, ref reader),
             FrameKind.StateHash => StateHashCodec.Decode(envelope, ref reader),
             FrameKind.StateRequest => new StateRequest(from, to, term, reader.Number()),
-            FrameKind.ClusterStatusRequest => DecodeQuestion(envelope, ref reader),
-            FrameKind.ClusterStatusResponse => DecodeAnswer(envelope, ref reader),
+            FrameKind.ClusterStatusRequest => DecodeStatusRequest(envelope, ref reader),
+            FrameKind.ClusterStatusResponse => DecodeStatusResponse(envelope, ref reader),
             FrameKind.AdminRequest => AdminCodec.FromRequest(envelope, reader.Bytes((uint)reader.Remaining)),
             FrameKind.AdminResponse => AdminCodec.FromResponse(envelope, reader.Bytes((uint)reader.Remaining)),
             _ => null,
         };
-        bool isSound = message is not null && reader.IsComplete;
-        error = isSound ? null : $"a {kind} is malformed";
-        return isSound ? message : null;
+        bool isValid = message is not null && reader.IsComplete;
+        error = isValid ? null : $"a {kind} is malformed";
+        return isValid ? message : null;
     }
 
     private static AppendEntries? DecodeAppend(Envelope envelope, ref FrameReader reader, ReadOnlyMemory<byte> tail, out string? error)
@@ -163,7 +163,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
         return batches.MoveToImmutable();
     }
 
-    private static ClusterStatusRequest? DecodeQuestion(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusRequest? DecodeStatusRequest(Envelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
         return ProtobufMessages.TryParse<ClusterStatusRequestRecord>(bytes.Span) is { } record
@@ -171,7 +171,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             : null;
     }
 
-    private static ClusterStatusResponse? DecodeAnswer(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusResponse? DecodeStatusResponse(Envelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
         if (!ProtobufMessages.HasAtMost(ConfigurationCodec.MaxMembers, ClusterStatusResponseRecord.MembersField, bytes.Span)

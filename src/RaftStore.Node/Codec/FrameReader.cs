@@ -52,12 +52,12 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
         return span.IsEmpty ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(span);
     }
 
-    /// <summary>Reads a number from <paramref name="least"/> to <see cref="MaxNumber"/>.</summary>
-    public long Number(long least = 0)
+    /// <summary>Reads a number from <paramref name="min"/> to <see cref="MaxNumber"/>.</summary>
+    public long Number(long min = 0)
     {
         ReadOnlySpan<byte> span = Take(sizeof(long));
         long value = span.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(span);
-        IsBroken |= value < least || value > MaxNumber;
+        IsBroken |= value < min || value > MaxNumber;
         return IsBroken ? 0 : value;
     }
 

@@ -27,11 +27,11 @@ internal static class MessageEncoder
             VoteResponse response => EncodeVote(FrameKind.VoteResponse, envelope, response.VoteGranted),
             InstallSnapshotResponse response => Encode(envelope, response),
             TimeoutNow => new FrameWriter(FrameKind.TimeoutNow, envelope, 0).Finish(),
-            ClusterStatusRequest question => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequestRecord { RequestId = question.Id }),
-            ClusterStatusResponse answer => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(answer)),
-            AdminRequest question => EncodeRecord(FrameKind.AdminRequest, envelope, AdminCodec.ToRecord(question)),
-            AdminResponse answer => EncodeRecord(FrameKind.AdminResponse, envelope, AdminCodec.ToRecord(answer)),
-            ForwardQuery question => ForwardCodec.Encode(envelope, question),
+            ClusterStatusRequest request => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequestRecord { RequestId = request.Id }),
+            ClusterStatusResponse response => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(response)),
+            AdminRequest request => EncodeRecord(FrameKind.AdminRequest, envelope, AdminCodec.ToRecord(request)),
+            AdminResponse response => EncodeRecord(FrameKind.AdminResponse, envelope, AdminCodec.ToRecord(response)),
+            ForwardQuery query => ForwardCodec.Encode(envelope, query),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
             StateRequest request => Encode(envelope, request),
             _ => throw new NotSupportedException($"Unknown message {message.GetType().Name}."),
@@ -107,7 +107,7 @@ internal static class MessageEncoder
     private static PeerFrame Encode(Envelope envelope, StateRequest request)
     {
         FrameWriter writer = new(FrameKind.StateRequest, envelope, 8);
-        writer.Int64(request.LeastIndex);
+        writer.Int64(request.MinIndex);
         return writer.Finish();
     }
 
@@ -142,13 +142,13 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static ClusterStatusResponseRecord ToRecord(ClusterStatusResponse answer) => new()
+    private static ClusterStatusResponseRecord ToRecord(ClusterStatusResponse response) => new()
     {
-        RequestId = answer.Id,
-        MaxRulesVersion = (int)answer.MaxRulesVersion,
-        MemoryQuotaBytes = answer.MemoryQuotaBytes,
-        IsLeader = answer.View is not null,
-        CommitIndex = answer.View?.CommitIndex ?? 0,
-        Members = [.. (answer.View?.Members ?? []).Select(WireRecords.ToRecord)],
+        RequestId = response.Id,
+        MaxRulesVersion = (int)response.MaxRulesVersion,
+        MemoryQuotaBytes = response.MemoryQuotaBytes,
+        IsLeader = response.View is not null,
+        CommitIndex = response.View?.CommitIndex ?? 0,
+        Members = [.. (response.View?.Members ?? []).Select(WireRecords.ToRecord)],
     };
 }

@@ -9,7 +9,7 @@ namespace RaftStore.Node.Codec;
 public static class ProtobufMessages
 {
     /// <summary>True if a field occurs at most this often. Check this before parsing, because two bytes can turn into an object of a hundred bytes.</summary>
-    public static bool HasAtMost(int most, int field, ReadOnlySpan<byte> message)
+    public static bool HasAtMost(int max, int field, ReadOnlySpan<byte> message)
     {
         int count = 0;
         while (!message.IsEmpty)
@@ -28,7 +28,7 @@ public static class ProtobufMessages
                 _ => ulong.MaxValue,
             };
             count += tag >> 3 == (ulong)field ? 1 : 0;
-            if (count > most || length > (ulong)message.Length)
+            if (count > max || length > (ulong)message.Length)
             {
                 return false;
             }

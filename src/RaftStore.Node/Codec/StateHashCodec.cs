@@ -18,7 +18,7 @@ internal static class StateHashCodec
         writer.UInt64((ulong)(hash & ulong.MaxValue));
         writer.UInt64((ulong)(hash >> 64));
         writer.UInt32(report.HashFormat);
-        writer.Bool(report.WantsAnswer);
+        writer.Bool(report.WantsResponse);
         return writer.Finish();
     }
 
@@ -29,13 +29,13 @@ internal static class StateHashCodec
         ulong lower = reader.UInt64();
         ulong upper = reader.UInt64();
         uint format = reader.UInt32();
-        bool wantsAnswer = reader.Bool();
+        bool wantsResponse = reader.Bool();
         if (reader.IsBroken)
         {
             return null;
         }
 
         string hash = new UInt128(upper, lower).ToString("x32", CultureInfo.InvariantCulture);
-        return new StateHashReport(envelope.From, envelope.To, envelope.Term, new StateHash(index, hash), format, wantsAnswer);
+        return new StateHashReport(envelope.From, envelope.To, envelope.Term, new StateHash(index, hash), format, wantsResponse);
     }
 }

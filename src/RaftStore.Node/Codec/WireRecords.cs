@@ -46,8 +46,8 @@ internal static class WireRecords
     /// <summary>Returns null if the record is malformed.</summary>
     public static SnapshotMetadata? FromRecord(SnapshotRecord record)
     {
-        bool sane = IsNumber(record.LastIndex, 1) && IsNumber(record.LastTerm, 1) && IsNumber(record.ClusterTimeMs, 0) && IsNumber(record.LengthBytes, 1);
-        if (!sane || ConfigurationCodec.TryDecode(record.Configuration.Span) is not Configuration configuration)
+        bool isValid = IsNumber(record.LastIndex, 1) && IsNumber(record.LastTerm, 1) && IsNumber(record.ClusterTimeMs, 0) && IsNumber(record.LengthBytes, 1);
+        if (!isValid || ConfigurationCodec.TryDecode(record.Configuration.Span) is not Configuration configuration)
         {
             return null;
         }
@@ -66,9 +66,9 @@ internal static class WireRecords
         List<ClusterMemberView> members = new(records.Length);
         foreach (MemberStatusRecord record in records)
         {
-            bool sane = IsNumber(record.MatchIndex, -1) && IsNumber(record.AppliedIndex, -1) && IsNumber(record.LastContactMs, -1)
+            bool isValid = IsNumber(record.MatchIndex, -1) && IsNumber(record.AppliedIndex, -1) && IsNumber(record.LastContactMs, -1)
                 && IsNumber(record.SnapshotBytes, 0) && record.SnapshotHeldBytes >= 0 && record.SnapshotHeldBytes <= record.SnapshotBytes;
-            if (!sane || record.Member is null || FromRecord(record.Member) is not Member member)
+            if (!isValid || record.Member is null || FromRecord(record.Member) is not Member member)
             {
                 return null;
             }
@@ -85,9 +85,9 @@ internal static class WireRecords
 
     private static Member? FromRecord(MemberRecord record)
     {
-        bool sane = record.Id != 0 && record.Name.Length is > 0 and <= ConfigurationCodec.MaxTextLength
+        bool isValid = record.Id != 0 && record.Name.Length is > 0 and <= ConfigurationCodec.MaxTextLength
             && record.PeerAddress.Length <= ConfigurationCodec.MaxTextLength && record.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
-        return sane
+        return isValid
             ? new Member(new NodeId(record.Id), record.Name, record.PeerAddress, record.ClientAddress)
             {
                 Instance = record.Instance,
@@ -97,5 +97,5 @@ internal static class WireRecords
             : null;
     }
 
-    private static bool IsNumber(long value, long least) => value >= least && value <= FrameReader.MaxNumber;
+    private static bool IsNumber(long value, long min) => value >= min && value <= FrameReader.MaxNumber;
 }

@@ -18,25 +18,25 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private const int ReportMs = 1000;
 
     /// <summary>How many of the newest indexes to remember: twice as many as a node records, because other members may be ahead of this one.</summary>
-    private const int MaxBallots = 2 * KvStore.MaxRecordedHashes;
+    private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
-    private readonly SortedDictionary<long, HashVotes> _ballots = [];
+    private readonly SortedDictionary<long, HashVotes> _votes = [];
     private long _nextReportMs;
-    private long _announced;
+    private long _broadcastIndex;
     private long _appliedAtReport;
     private long _disputed = -1;
     private long _disputeEndsMs;
 
-    public override void Listen(InputRouter inputs) => inputs.Add<StateHashReport>(Take);
+    public override void Register(InputRouter inputs) => inputs.Add<StateHashReport>(Handle);
 
     /// <summary>Reports newly recorded hashes at once.</summary>
     public override void Applied()
     {
         KvStore store = applier.Store!;
-        if (context.Divergence is null && store.RecordedHashes is { Count: > 0 } recorded && recorded[^1].Index > _announced)
+        if (context.Divergence is null && store.RecordedHashes is { Count: > 0 } recorded && recorded[^1].Index > _broadcastIndex)
         {
-            _announced = recorded[^1].Index;
-            Announce(recorded[^1], wantsAnswer: false);
+            _broadcastIndex = recorded[^1].Index;
+            Broadcast(recorded[^1], wantsResponse: false);
         }
     }
 
@@ -49,7 +49,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
 
         if (_disputed >= 0)
         {
-            Judge(_disputed);
+            Decide(_disputed);
         }
 
         if (context.NowMs < _nextReportMs)
@@ -62,17 +62,17 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         if (view.AppliedIndex > 0 && view.AppliedIndex == _appliedAtReport)
         {
             // The cluster is idle, so all members that are up to date are at this index.
-            Announce(new StateHash(view.AppliedIndex, view.Hash), wantsAnswer: false);
+            Broadcast(new StateHash(view.AppliedIndex, view.Hash), wantsResponse: false);
         }
         else if (store.RecordedHashes is { Count: > 0 } recorded)
         {
-            Announce(recorded[^1], wantsAnswer: false);
+            Broadcast(recorded[^1], wantsResponse: false);
         }
 
         _appliedAtReport = view.AppliedIndex;
     }
 
-    private void Take(StateHashReport report)
+    private void Handle(StateHashReport report)
     {
         bool isComparable = report.HashFormat == StateHash.Format && context.Core.Configuration.IsMember(report.From);
         if (context.Divergence is not null || applier.Store is not { } store || !isComparable)
@@ -80,23 +80,23 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
-        HashVotes ballot = BallotAt(report.State.Index);
-        ballot.Own ??= OwnAt(report.State.Index, store);
-        ballot.Add(report.From, report.State.Hash);
-        if (report.WantsAnswer && ballot.Own is { } own)
+        HashVotes votes = VotesAt(report.State.Index);
+        votes.Own ??= OwnAt(report.State.Index, store);
+        votes.Add(report.From, report.State.Hash);
+        if (report.WantsResponse && votes.Own is { } own)
         {
-            Send(report.From, new StateHash(report.State.Index, own), wantsAnswer: false);
+            Send(report.From, new StateHash(report.State.Index, own), wantsResponse: false);
         }
 
-        Look(report.State.Index, ballot);
+        CheckForDispute(report.State.Index, votes);
     }
 
     /// <summary>Forgets everything about the old state, because it was replaced.</summary>
     public void Forget()
     {
-        _ballots.Clear();
+        _votes.Clear();
         _disputed = -1;
-        _announced = 0;
+        _broadcastIndex = 0;
         _appliedAtReport = 0;
     }
 
@@ -113,43 +113,43 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         return store.Current.AppliedIndex == index ? store.Current.Hash : null;
     }
 
-    private HashVotes BallotAt(long index)
+    private HashVotes VotesAt(long index)
     {
-        if (!_ballots.TryGetValue(index, out HashVotes? ballot))
+        if (!_votes.TryGetValue(index, out HashVotes? votes))
         {
-            ballot = new HashVotes();
-            _ballots.Add(index, ballot);
-            if (_ballots.Count > MaxBallots)
+            votes = new HashVotes();
+            _votes.Add(index, votes);
+            if (_votes.Count > MaxIndexes)
             {
-                _ballots.Remove(_ballots.Keys.First(key => key != _disputed && key != index));
+                _votes.Remove(_votes.Keys.First(key => key != _disputed && key != index));
             }
         }
 
-        return ballot;
+        return votes;
     }
 
-    private void Announce(StateHash state, bool wantsAnswer)
+    private void Broadcast(StateHash state, bool wantsResponse)
     {
-        HashVotes ballot = BallotAt(state.Index);
-        ballot.Own = state.Hash;
+        HashVotes votes = VotesAt(state.Index);
+        votes.Own = state.Hash;
         foreach (Member member in context.Core.Configuration.Members)
         {
             if (member.Id != context.Self)
             {
-                Send(member.Id, state, wantsAnswer);
+                Send(member.Id, state, wantsResponse);
             }
         }
 
-        Look(state.Index, ballot);
+        CheckForDispute(state.Index, votes);
     }
 
-    private void Send(NodeId to, StateHash state, bool wantsAnswer)
-        => context.Outbox.Send(new StateHashReport(context.Self, to, context.Core.Term, state, StateHash.Format, wantsAnswer));
+    private void Send(NodeId to, StateHash state, bool wantsResponse)
+        => context.Outbox.Send(new StateHashReport(context.Self, to, context.Core.Term, state, StateHash.Format, wantsResponse));
 
     /// <summary>If a member differs, asks all members about that index, to find out which one is wrong.</summary>
-    private void Look(long index, HashVotes ballot)
+    private void CheckForDispute(long index, HashVotes votes)
     {
-        if (!ballot.IsDisputed)
+        if (!votes.IsDisputed)
         {
             return;
         }
@@ -158,20 +158,20 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         {
             _disputed = index;
             _disputeEndsMs = context.NowMs + context.Options.Raft.MaxElectionTimeoutMs;
-            Announce(new StateHash(index, ballot.Own!), wantsAnswer: true);
+            Broadcast(new StateHash(index, votes.Own!), wantsResponse: true);
         }
 
         if (_disputed >= 0)
         {
-            Judge(_disputed);
+            Decide(_disputed);
         }
     }
 
-    private void Judge(long index)
+    private void Decide(long index)
     {
         bool isOver = context.NowMs >= _disputeEndsMs;
         int members = context.Core.Configuration.Members.Length;
-        if (context.Divergence is not null || !BallotAt(index).TryJudge(index, members, isOver, out DivergenceReport? verdict))
+        if (context.Divergence is not null || !VotesAt(index).TryDecide(index, members, isOver, out DivergenceReport? verdict))
         {
             return;
         }
@@ -186,7 +186,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         // Members that are wrong will find out by themselves. Until then they may report the same hash again, which is not a new dispute.
         if (isOver)
         {
-            _ballots.Remove(index);
+            _votes.Remove(index);
             _disputed = -1;
         }
     }

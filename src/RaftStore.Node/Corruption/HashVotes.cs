@@ -22,7 +22,7 @@ internal sealed class HashVotes
     /// <param name="isOver">True if the time for answers is over.</param>
     /// <param name="verdict">Why this node is wrong; null if it is right.</param>
     /// <returns>False if it is too early to decide.</returns>
-    public bool TryJudge(long index, int members, bool isOver, out DivergenceReport? verdict)
+    public bool TryDecide(long index, int members, bool isOver, out DivergenceReport? verdict)
     {
         verdict = null;
         if (Own is not { } own || !IsDisputed)
@@ -33,9 +33,9 @@ internal sealed class HashVotes
         IGrouping<string,
             string>[] groups = [.. _hashes.Values.Append(own).GroupBy(hash => hash).OrderByDescending(group => group.Count())
             .ThenBy(group => group.Key, StringComparer.Ordinal)];
-        int answered = _hashes.Count + 1;
-        int most = groups[0].Count();
-        bool isMajority = most > members / 2 || (isOver && answered >= 3 && most > answered / 2);
+        int responded = _hashes.Count + 1;
+        int largest = groups[0].Count();
+        bool isMajority = largest > members / 2 || (isOver && responded >= 3 && largest > responded / 2);
         if (!isMajority && !isOver)
         {
             return false;

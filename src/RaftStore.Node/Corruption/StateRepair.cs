@@ -20,40 +20,40 @@ namespace RaftStore.Node.Corruption;
 internal sealed class StateRepair : LoopComponent
 {
     /// <summary>If no chunk arrives for this long, the leader is asked again: a message may be lost, or its disk full.</summary>
-    private const long AskAgainMs = 5000;
+    private const long RequestRetryMs = 5000;
 
     /// <summary>If no chunk arrives for this long, the entries held back are applied, and a later snapshot is requested.</summary>
-    private const long BeginAgainMs = 30_000;
+    private const long RestartMs = 30_000;
 
     /// <summary>How long to wait before writing the mark again if the disk was full.</summary>
-    private const long MarkAgainMs = 1000;
+    private const long MarkRetryMs = 1000;
 
     private readonly LoopContext _context;
-    private readonly CorruptionChecker _comparison;
+    private readonly CorruptionChecker _checker;
     private readonly SnapshotScheduler _scheduler;
-    private readonly SnapshotInstaller _installation;
+    private readonly SnapshotInstaller _installer;
     private readonly SnapshotWorker _worker;
     private RepairStatus _status;
-    private bool _isWanted;
+    private bool _isRequested;
     private bool _isMarked;
     private bool _isMarking;
     private long _markNotBeforeMs;
-    private long _leastIndex;
-    private (NodeId Leader, long Term) _asked;
-    private long _lastSignMs;
-    private long _askAgainMs;
+    private long _minIndex;
+    private (NodeId Leader, long Term) _requestedFrom;
+    private long _lastActivityMs;
+    private long _retryAtMs;
 
     /// <summary>Resumes a quarantine that an earlier run of the node left behind, if any.</summary>
     public StateRepair(
         LoopContext context,
-        CorruptionChecker comparison,
-        (SnapshotScheduler Scheduler, SnapshotInstaller Installation) snapshots,
+        CorruptionChecker checker,
+        (SnapshotScheduler Scheduler, SnapshotInstaller Installer) snapshots,
         SnapshotWorker worker,
         QuarantineInfo? mark)
     {
         _context = context;
-        _comparison = comparison;
-        (_scheduler, _installation) = snapshots;
+        _checker = checker;
+        (_scheduler, _installer) = snapshots;
         _worker = worker;
         if (mark is not null)
         {
@@ -83,7 +83,7 @@ internal sealed class StateRepair : LoopComponent
             return AdminResult.MajorityDiffers;
         }
 
-        if (_status.Stage == RepairStage.Lifting || (_isWanted && !trusts))
+        if (_status.Stage == RepairStage.Lifting || (_isRequested && !trusts))
         {
             return AdminResult.Repairing;
         }
@@ -99,7 +99,7 @@ internal sealed class StateRepair : LoopComponent
             return AdminResult.TimedOut;
         }
 
-        _isWanted = true;
+        _isRequested = true;
         if (_status.Stage == RepairStage.None && _context.Loading is null)
         {
             Fetch();
@@ -108,14 +108,14 @@ internal sealed class StateRepair : LoopComponent
         return AdminResult.Repairing;
     }
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<InstallSnapshot>(Take);
-        inputs.Add<ReceiveProgress>(Take);
-        inputs.Add<SnapshotReceived>(Take);
-        inputs.Add<SnapshotLoaded>(Take);
-        inputs.Add<QuarantineMarked>(Take);
-        inputs.Add<QuarantineUnmarked>(Take);
+        inputs.Add<InstallSnapshot>(Handle);
+        inputs.Add<ReceiveProgress>(Handle);
+        inputs.Add<SnapshotReceived>(Handle);
+        inputs.Add<SnapshotLoaded>(Handle);
+        inputs.Add<QuarantineMarked>(Handle);
+        inputs.Add<QuarantineUnmarked>(Handle);
     }
 
     /// <summary>Writes the mark, asks the leader, and repeats both if necessary.</summary>
@@ -140,7 +140,7 @@ internal sealed class StateRepair : LoopComponent
             }
 
             // The log must not grow forever, and a snapshot of this state would spread the error.
-            if (_isWanted || (_scheduler.IsDue && _context.Core.IsInContactWithLeader))
+            if (_isRequested || (_scheduler.IsDue && _context.Core.IsInContactWithLeader))
             {
                 Fetch();
             }
@@ -153,19 +153,19 @@ internal sealed class StateRepair : LoopComponent
             return;
         }
 
-        if (_context.NowMs - _lastSignMs >= BeginAgainMs)
+        if (_context.NowMs - _lastActivityMs >= RestartMs)
         {
             // This pass applies the entries held back, and the next tick starts again.
             _context.Core.IsApplyPaused = false;
             _status = default;
         }
-        else if (_asked != (_context.Core.Leader, _context.Core.Term) || _context.NowMs >= _askAgainMs)
+        else if (_requestedFrom != (_context.Core.Leader, _context.Core.Term) || _context.NowMs >= _retryAtMs)
         {
-            Ask();
+            RequestState();
         }
     }
 
-    private void Take(InstallSnapshot chunk)
+    private void Handle(InstallSnapshot chunk)
     {
         if (!IsForRepair(chunk))
         {
@@ -184,7 +184,7 @@ internal sealed class StateRepair : LoopComponent
             return true;
         }
 
-        if (!IsFetching || chunk.Term != core.Term || chunk.From != core.Leader || index < _leastIndex)
+        if (!IsFetching || chunk.Term != core.Term || chunk.From != core.Leader || index < _minIndex)
         {
             return false;
         }
@@ -194,8 +194,8 @@ internal sealed class StateRepair : LoopComponent
             _status = new RepairStatus(RepairStage.Receiving, index, 0, chunk.Snapshot.LengthBytes);
         }
 
-        _lastSignMs = _context.NowMs;
-        _askAgainMs = _context.NowMs + AskAgainMs;
+        _lastActivityMs = _context.NowMs;
+        _retryAtMs = _context.NowMs + RequestRetryMs;
         if (index > core.CommitIndex)
         {
             return false;
@@ -206,7 +206,7 @@ internal sealed class StateRepair : LoopComponent
     }
 
     /// <summary>Handles the progress of the snapshot being received.</summary>
-    private void Take(ReceiveProgress progress)
+    private void Handle(ReceiveProgress progress)
     {
         if (IsFetching && _status.Index == progress.LastIncluded.Index)
         {
@@ -215,22 +215,22 @@ internal sealed class StateRepair : LoopComponent
     }
 
     /// <summary>Handles a complete, checked and durable snapshot. Everything committed and not held back is applied by now.</summary>
-    private void Take(SnapshotReceived received)
+    private void Handle(SnapshotReceived received)
     {
         long index = received.Metadata.LastIncluded.Index;
-        if (!IsFetching || index < _leastIndex)
+        if (!IsFetching || index < _minIndex)
         {
             // Not the snapshot that this repair is waiting for.
-            _installation.Take(received);
+            _installer.Handle(received);
             return;
         }
 
-        _installation.Replace(received);
+        _installer.Replace(received);
         _status = new RepairStatus(RepairStage.Loading, index, received.Metadata.LengthBytes, received.Metadata.LengthBytes);
     }
 
     /// <summary>Handles a loaded snapshot, which has replaced the state.</summary>
-    private void Take(SnapshotLoaded _)
+    private void Handle(SnapshotLoaded _)
     {
         if (_status.Stage != RepairStage.Loading)
         {
@@ -239,55 +239,55 @@ internal sealed class StateRepair : LoopComponent
 
         _context.Core.IsApplyPaused = false;
         _status = _status with { Stage = RepairStage.None };
-        if (_isWanted)
+        if (_isRequested)
         {
             Lift();
         }
     }
 
     /// <summary>Handles the result of writing the mark; it fails if the disk is full.</summary>
-    private void Take(QuarantineMarked marked)
+    private void Handle(QuarantineMarked marked)
     {
         _isMarking = false;
         _isMarked = marked.IsDurable;
-        _markNotBeforeMs = _context.NowMs + MarkAgainMs;
+        _markNotBeforeMs = _context.NowMs + MarkRetryMs;
     }
 
     /// <summary>Handles the removal of the mark, which ends the quarantine.</summary>
-    private void Take(QuarantineUnmarked _)
+    private void Handle(QuarantineUnmarked _)
     {
         _isMarked = false;
-        _isWanted = false;
+        _isRequested = false;
         _status = _status with { Stage = RepairStage.None };
         _context.Divergence = null;
         _context.StateChanged();
-        _comparison.Forget();
+        _checker.Forget();
     }
 
     private void Fetch()
     {
-        _leastIndex = _installation.LeastIndex;
+        _minIndex = _installer.MinIndex;
         _context.Core.IsApplyPaused = true;
         _status = new RepairStatus(RepairStage.Waiting, 0, 0, 0);
-        _lastSignMs = _context.NowMs;
-        Ask();
+        _lastActivityMs = _context.NowMs;
+        RequestState();
     }
 
-    private void Ask()
+    private void RequestState()
     {
         RaftNode core = _context.Core;
-        _asked = (core.Leader, core.Term);
-        _askAgainMs = _context.NowMs + AskAgainMs;
+        _requestedFrom = (core.Leader, core.Term);
+        _retryAtMs = _context.NowMs + RequestRetryMs;
         if (!core.Leader.IsNone)
         {
-            _context.Outbox.Send(new StateRequest(_context.Self, core.Leader, core.Term, _leastIndex));
+            _context.Outbox.Send(new StateRequest(_context.Self, core.Leader, core.Term, _minIndex));
         }
     }
 
     private void Lift()
     {
         _context.Core.IsApplyPaused = false;
-        _isWanted = true;
+        _isRequested = true;
         _status = _status with { Stage = RepairStage.Lifting };
         _worker.Enqueue(new UnmarkJob());
     }

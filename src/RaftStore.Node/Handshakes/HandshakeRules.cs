@@ -42,7 +42,7 @@ public static class HandshakeRules
         SenderName = self.Name,
         TargetId = target.Id.Value,
         TargetName = target.Name,
-        Channel = ToHello(channel),
+        Channel = ToHandshakeChannel(channel),
         ClientAddress = self.ClientAddress,
         PeerAddress = self.PeerAddress,
     };
@@ -60,51 +60,51 @@ public static class HandshakeRules
     };
 
     /// <summary>The hello that asks who is there.</summary>
-    public static HandshakeRequest CreateProbe(PeerIdentity asker) => new()
+    public static HandshakeRequest CreateProbe(PeerIdentity sender) => new()
     {
         MinVersion = MinVersion,
         MaxVersion = MaxVersion,
-        SenderName = asker.Name,
+        SenderName = sender.Name,
         Channel = HandshakeChannel.Probe,
-        ClientAddress = asker.ClientAddress,
-        PeerAddress = asker.PeerAddress,
+        ClientAddress = sender.ClientAddress,
+        PeerAddress = sender.PeerAddress,
     };
 
     /// <summary>Answers a hello. For an inquiry, it only decides whether to answer; <see cref="ProbeResponse.Create"/> makes that answer.</summary>
-    /// <param name="hello">The hello from the other side.</param>
+    /// <param name="request">The hello from the other side.</param>
     /// <param name="self">This node.</param>
     /// <param name="members">The members as of the last applied entry; null while the cluster is forming.</param>
     /// <param name="canBootstrap">Whether this node has a list of founders with which to answer another founder.</param>
-    public static HandshakeResponse Respond(HandshakeRequest hello, PeerIdentity self, Configuration? members, bool canBootstrap = true)
+    public static HandshakeResponse Respond(HandshakeRequest request, PeerIdentity self, Configuration? members, bool canBootstrap = true)
     {
-        bool isMalformed = hello.SenderName.Length is 0 or > MaxNameLength || hello.TargetName.Length > MaxNameLength
-            || (hello.TargetName.Length == 0 && hello.Channel != HandshakeChannel.Probe)
-            || hello.ClientAddress.Length > MaxClientAddressLength || hello.PeerAddress.Length > MaxClientAddressLength || hello.MinVersion > hello.MaxVersion;
+        bool isMalformed = request.SenderName.Length is 0 or > MaxNameLength || request.TargetName.Length > MaxNameLength
+            || (request.TargetName.Length == 0 && request.Channel != HandshakeChannel.Probe)
+            || request.ClientAddress.Length > MaxClientAddressLength || request.PeerAddress.Length > MaxClientAddressLength || request.MinVersion > request.MaxVersion;
         if (isMalformed)
         {
             return Refuse(self, HandshakeRefusal.Malformed, "the hello has no name, or one that is too long");
         }
 
-        if (hello.MaxVersion < MinVersion || hello.MinVersion > MaxVersion)
+        if (request.MaxVersion < MinVersion || request.MinVersion > MaxVersion)
         {
             return Refuse(self, HandshakeRefusal.Version,
-                $"{self.Name} speaks versions {MinVersion} to {MaxVersion} of the peer protocol, {hello.SenderName} speaks {hello.MinVersion} to "
-                + $"{hello.MaxVersion}");
+                $"{self.Name} speaks versions {MinVersion} to {MaxVersion} of the peer protocol, {request.SenderName} speaks {request.MinVersion} to "
+                + $"{request.MaxVersion}");
         }
 
-        if (hello.Channel == HandshakeChannel.Probe)
+        if (request.Channel == HandshakeChannel.Probe)
         {
-            return Accept(hello, self);
+            return Accept(request, self);
         }
 
-        if (!string.Equals(hello.TargetName, self.Name, StringComparison.Ordinal))
+        if (!string.Equals(request.TargetName, self.Name, StringComparison.Ordinal))
         {
-            return Refuse(self, HandshakeRefusal.Target, $"this is {self.Name}, not {hello.TargetName}");
+            return Refuse(self, HandshakeRefusal.Target, $"this is {self.Name}, not {request.TargetName}");
         }
 
-        if (hello.Channel == HandshakeChannel.Bootstrap)
+        if (request.Channel == HandshakeChannel.Bootstrap)
         {
-            return canBootstrap ? Accept(hello, self) : Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has no founders yet");
+            return canBootstrap ? Accept(request, self) : Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has no founders yet");
         }
 
         if (members is null)
@@ -112,30 +112,30 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Forming, $"{self.Name} is still forming its cluster");
         }
 
-        return RespondToMember(hello, self, members);
+        return RespondToMember(request, self, members);
     }
 
     /// <summary>Checks the answer to this node's own hello.</summary>
     /// <exception cref="HandshakeException">It is a refusal, or does not come from the node that the hello was for.</exception>
-    public static void CheckResponse(HandshakeResponse welcome, HandshakeRequest hello)
+    public static void CheckResponse(HandshakeResponse response, HandshakeRequest request)
     {
-        if (welcome.Refusal != HandshakeRefusal.None)
+        if (response.Refusal != HandshakeRefusal.None)
         {
-            string reason = welcome.Reason.Length <= MaxReasonLength ? welcome.Reason : "";
-            throw new HandshakeException($"refused ({welcome.Refusal}): {reason}", welcome.Refusal);
+            string reason = response.Reason.Length <= MaxReasonLength ? response.Reason : "";
+            throw new HandshakeException($"refused ({response.Refusal}): {reason}", response.Refusal);
         }
 
-        bool isMeant = string.Equals(welcome.Name, hello.TargetName, StringComparison.Ordinal)
-            && (hello.Channel == HandshakeChannel.Bootstrap || (welcome.NodeId == hello.TargetId && welcome.ClusterId == hello.ClusterId));
-        if (!isMeant)
+        bool isExpected = string.Equals(response.Name, request.TargetName, StringComparison.Ordinal)
+            && (request.Channel == HandshakeChannel.Bootstrap || (response.NodeId == request.TargetId && response.ClusterId == request.ClusterId));
+        if (!isExpected)
         {
             throw new HandshakeException(
-                $"{welcome.Name} (id {welcome.NodeId} in cluster {new ClusterId(welcome.ClusterId)}) answered instead of {hello.TargetName}");
+                $"{response.Name} (id {response.NodeId} in cluster {new ClusterId(response.ClusterId)}) answered instead of {request.TargetName}");
         }
 
-        if (welcome.Version < hello.MinVersion || welcome.Version > hello.MaxVersion || welcome.ClientAddress.Length > MaxClientAddressLength)
+        if (response.Version < request.MinVersion || response.Version > request.MaxVersion || response.ClientAddress.Length > MaxClientAddressLength)
         {
-            throw new HandshakeException($"{welcome.Name} answered with version {welcome.Version} of the peer protocol, which was not offered");
+            throw new HandshakeException($"{response.Name} answered with version {response.Version} of the peer protocol, which was not offered");
         }
     }
 
@@ -149,43 +149,43 @@ public static class HandshakeRules
     };
 
     /// <summary>The answer to a node with a certificate that is on no member list.</summary>
-    public static HandshakeResponse RefuseUnlisted(HandshakeRequest hello, PeerIdentity self) => Refuse(self, HandshakeRefusal.Sender,
-        $"neither {self.Name} nor any member that it reaches lists {hello.SenderName}. If that node really joined while {self.Name} was away, start one of "
+    public static HandshakeResponse RefuseUnlisted(HandshakeRequest request, PeerIdentity self) => Refuse(self, HandshakeRefusal.Sender,
+        $"neither {self.Name} nor any member that it reaches lists {request.SenderName}. If that node really joined while {self.Name} was away, start one of "
         + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate");
 
-    private static HandshakeResponse RespondToMember(HandshakeRequest hello, PeerIdentity self, Configuration members)
+    private static HandshakeResponse RespondToMember(HandshakeRequest request, PeerIdentity self, Configuration members)
     {
-        if (hello.ClusterId != self.Cluster.Value)
+        if (request.ClusterId != self.Cluster.Value)
         {
-            return Refuse(self, HandshakeRefusal.Cluster, $"{self.Name} belongs to cluster {self.Cluster}, not to {new ClusterId(hello.ClusterId)}");
+            return Refuse(self, HandshakeRefusal.Cluster, $"{self.Name} belongs to cluster {self.Cluster}, not to {new ClusterId(request.ClusterId)}");
         }
 
-        if (hello.TargetId != self.Id.Value)
+        if (request.TargetId != self.Id.Value)
         {
-            return Refuse(self, HandshakeRefusal.Target, $"the id of {self.Name} is {self.Id}, not {hello.TargetId}");
+            return Refuse(self, HandshakeRefusal.Target, $"the id of {self.Name} is {self.Id}, not {request.TargetId}");
         }
 
-        NodeId senderId = new(hello.SenderId);
+        NodeId senderId = new(request.SenderId);
         if (members.WasRemoved(senderId))
         {
-            return Refuse(self, HandshakeRefusal.Removed, $"{hello.SenderName} (id {senderId}) was removed from cluster {self.Cluster}");
+            return Refuse(self, HandshakeRefusal.Removed, $"{request.SenderName} (id {senderId}) was removed from cluster {self.Cluster}");
         }
 
         // An unknown sender that has the right cluster id and knows this node may have been added by entries that this node does not have yet.
         Member? sender = members.Find(senderId);
-        if (senderId.IsNone || senderId == self.Id || (sender is not null && !string.Equals(sender.Name, hello.SenderName, StringComparison.Ordinal)))
+        if (senderId.IsNone || senderId == self.Id || (sender is not null && !string.Equals(sender.Name, request.SenderName, StringComparison.Ordinal)))
         {
-            return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {hello.SenderName} with the id {hello.SenderId}");
+            return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {request.SenderName} with the id {request.SenderId}");
         }
 
-        return hello.Channel is HandshakeChannel.Control or HandshakeChannel.Bulk or HandshakeChannel.Snapshot
-            ? Accept(hello, self)
-            : Refuse(self, HandshakeRefusal.Malformed, $"there is no channel {(int)hello.Channel}");
+        return request.Channel is HandshakeChannel.Control or HandshakeChannel.Bulk or HandshakeChannel.Snapshot
+            ? Accept(request, self)
+            : Refuse(self, HandshakeRefusal.Malformed, $"there is no channel {(int)request.Channel}");
     }
 
-    private static HandshakeResponse Accept(HandshakeRequest hello, PeerIdentity self) => new()
+    private static HandshakeResponse Accept(HandshakeRequest request, PeerIdentity self) => new()
     {
-        Version = Math.Min(hello.MaxVersion, MaxVersion),
+        Version = Math.Min(request.MaxVersion, MaxVersion),
         ClusterId = self.Cluster.Value,
         NodeId = self.Id.Value,
         Name = self.Name,
@@ -195,7 +195,7 @@ public static class HandshakeRules
     /// <summary>A refusal reveals only this node's name, because anybody may have asked.</summary>
     private static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason) => new() { Refusal = refusal, Reason = reason, Name = self.Name };
 
-    private static HandshakeChannel ToHello(PeerChannel channel) => channel switch
+    private static HandshakeChannel ToHandshakeChannel(PeerChannel channel) => channel switch
     {
         PeerChannel.Control => HandshakeChannel.Control,
         PeerChannel.Bulk => HandshakeChannel.Bulk,

@@ -6,18 +6,18 @@ namespace RaftStore.Node.Jobs;
 
 /// <summary>Makes old history expire even if nobody writes. Only entries drop history or advance the cluster time, so that all nodes do the same. If no entries
 /// come, the leader appends empty ones for as long as history is due to expire. Pump thread.</summary>
-internal sealed class AutoCompactor(LoopContext context, JobProposer proposals, Applier applier) : LoopComponent
+internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
     /// <summary>Pause between two entries that only drop history. One entry makes up for at most 32 ms, so a longer pause would drop less.</summary>
-    private const int DropPauseMs = 32;
+    private const int DropIntervalMs = 32;
 
     /// <summary>Shortest pause between two entries that only advance the time. History may be kept a second longer than necessary.</summary>
-    private const int TimePauseMs = 1000;
+    private const int TimeIntervalMs = 1000;
 
     private long _seenIndex = -1;
     private long _seenMs;
 
-    public override void Push()
+    public override void Submit()
     {
         if (applier.Last.Index != _seenIndex)
         {
@@ -33,16 +33,16 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposals, 
         }
 
         HistoryWait wait = store.HistoryWait;
-        long pauseMs = wait switch
+        long intervalMs = wait switch
         {
             HistoryWait.Nothing => long.MaxValue,
-            HistoryWait.Time => Math.Max(TimePauseMs, store.HistoryAgeLeftMs),
-            HistoryWait.Entries => DropPauseMs,
+            HistoryWait.Time => Math.Max(TimeIntervalMs, store.HistoryAgeLeftMs),
+            HistoryWait.Entries => DropIntervalMs,
             _ => throw new NotSupportedException($"Unknown wait {wait}."),
         };
-        if (context.NowMs - _seenMs >= pauseMs)
+        if (context.NowMs - _seenMs >= intervalMs)
         {
-            proposals.TryProposeEmpty(makesRoom: wait == HistoryWait.Entries);
+            proposer.TryProposeEmpty(freesSpace: wait == HistoryWait.Entries);
         }
     }
 }

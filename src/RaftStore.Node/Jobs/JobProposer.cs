@@ -29,16 +29,16 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
         }
 
         ReadOnlyMemory<byte> bytes = command.Encode();
-        return TryPropose(bytes, makesRoom: !KvCommand.MayGrow(bytes.Span));
+        return TryPropose(bytes, freesSpace: !KvCommand.MayGrow(bytes.Span));
     }
 
     /// <summary>Proposes an entry without a command, which only advances the cluster time and drops history.</summary>
-    /// <param name="makesRoom">True if the store gets smaller by it, so that it may use a part of the log's reserve.</param>
-    public bool TryProposeEmpty(bool makesRoom) => IsFree && TryPropose(default, makesRoom);
+    /// <param name="freesSpace">True if the store gets smaller by it, so that it may use a part of the log's reserve.</param>
+    public bool TryProposeEmpty(bool freesSpace) => IsFree && TryPropose(default, freesSpace);
 
-    private bool TryPropose(ReadOnlyMemory<byte> command, bool makesRoom)
+    private bool TryPropose(ReadOnlyMemory<byte> command, bool freesSpace)
     {
-        if ((context.IsLowOnMemory && !makesRoom) || !log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), makesRoom))
+        if ((context.IsLowOnMemory && !freesSpace) || !log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace))
         {
             return false;
         }

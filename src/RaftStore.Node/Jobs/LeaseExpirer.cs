@@ -6,14 +6,14 @@ namespace RaftStore.Node.Jobs;
 
 /// <summary>Ends leases in time, and forgets old results of writes with an idempotency key. Only an entry can do that, so that
 /// all nodes agree, and only the leader proposes it. Pump thread.</summary>
-internal sealed class LeaseExpirer(LoopContext context, JobProposer proposals, Applier applier) : LoopComponent
+internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
     /// <summary>While there are leases, an entry advances the cluster time at least this often, so that every node can say how long a lease still
     /// lives.</summary>
-    private const int TimePauseMs = 1000;
+    private const int TimeIntervalMs = 1000;
 
     /// <summary>Leases and keys that one entry ends at first. If thousands are due at once, other writes pass between small entries.</summary>
-    private const int WorkLeast = 16;
+    private const int MinWork = 16;
 
     /// <summary>An entry does one more for each such time that the first lease is overdue, so that expiry keeps up with any rate of new leases.</summary>
     private const int OverdueMsPerWork = 8;
@@ -21,7 +21,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposals, A
     private long _seenIndex = -1;
     private long _seenMs;
 
-    public override void Push()
+    public override void Submit()
     {
         if (applier.Last.Index != _seenIndex)
         {
@@ -29,7 +29,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposals, A
             _seenMs = context.NowMs;
         }
 
-        if (!proposals.IsFree || applier.Store is not { } store)
+        if (!proposer.IsFree || applier.Store is not { } store)
         {
             return;
         }
@@ -37,10 +37,10 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposals, A
         // The entry's own cluster time decides. It is at least this estimate, because the last entry was sealed before it was applied.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
-        if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimePauseMs))
+        if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))
         {
-            long work = Math.Clamp(WorkLeast + (overdueMs / OverdueMsPerWork), WorkLeast, ExpireLeasesCommand.MaxWork);
-            proposals.TryPropose(new ExpireLeasesCommand(context.Core.Term, work));
+            long work = Math.Clamp(MinWork + (overdueMs / OverdueMsPerWork), MinWork, ExpireLeasesCommand.MaxWork);
+            proposer.TryPropose(new ExpireLeasesCommand(context.Core.Term, work));
         }
     }
 }

@@ -9,7 +9,7 @@ namespace RaftStore.Node.Jobs;
 
 /// <summary>On the leader: keeps the setting <c>memoryQuotaBytes</c> at what the voter with the least memory can hold. Pump thread.</summary>
 /// <remarks>While a voter has not responded to this leader, the quota may fall but not rise: that voter may be the smallest.</remarks>
-internal sealed class QuotaUpdater(LoopContext context, PeerRpc calls, JobProposer proposals, Applier applier) : LoopComponent
+internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer proposer, Applier applier) : LoopComponent
 {
     private const int IntervalMs = 1000;
 
@@ -19,9 +19,9 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc calls, JobPropos
     private long _term;
     private long _nextRoundMs = long.MinValue;
 
-    public override void Push()
+    public override void Submit()
     {
-        if (context.NowMs < _nextRoundMs || context.Options.MemoryQuotaBytes == 0 || context.Rules < RulesVersion.V3 || !proposals.IsFree)
+        if (context.NowMs < _nextRoundMs || context.Options.MemoryQuotaBytes == 0 || context.Rules < RulesVersion.V3 || !proposer.IsFree)
         {
             return;
         }
@@ -33,17 +33,17 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc calls, JobPropos
             _quotas.Clear();
         }
 
-        Take(context.Self, context.Options.MemoryQuotaBytes);
+        Handle(context.Self, context.Options.MemoryQuotaBytes);
         foreach (NodeId member in Voters().Where(id => id != context.Self))
         {
             ClusterStatusRequest request = new(context.Self, member, _term, context.Ids.Next());
-            calls.Ask<ClusterStatusResponse>(request, _nextRoundMs, response => Take(member, response?.MemoryQuotaBytes ?? 0));
+            rpc.TrySend<ClusterStatusResponse>(request, _nextRoundMs, response => Handle(member, response?.MemoryQuotaBytes ?? 0));
         }
     }
 
     private IEnumerable<NodeId> Voters() => context.Core.Configuration.Members.Select(member => member.Id).Where(context.Core.Configuration.IsVoter);
 
-    private void Take(NodeId member, long quotaBytes)
+    private void Handle(NodeId member, long quotaBytes)
     {
         if (quotaBytes <= 0 || applier.Store is not { } store)
         {
@@ -55,7 +55,7 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc calls, JobPropos
         long smallest = Voters().Min(voter => _quotas.GetValueOrDefault(voter, current));
         if (smallest != current)
         {
-            proposals.TryPropose(new SettingsCommand([new KvSettingChange(Setting, smallest)]));
+            proposer.TryPropose(new SettingsCommand([new KvSettingChange(Setting, smallest)]));
         }
     }
 }

@@ -8,7 +8,7 @@ namespace RaftStore.Node.Jobs;
 
 /// <summary>On the leader: raises the <see cref="RulesVersion"/> to the highest one that all members support, learners included. Pump thread.</summary>
 /// <remarks>All must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
-internal sealed class RulesUpgrader(LoopContext context, PeerRpc calls, JobProposer proposals) : LoopComponent
+internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
     /// <summary>The pause between two rounds. It is short, because a new cluster also starts at version 1.</summary>
     private const int IntervalMs = 100;
@@ -17,9 +17,9 @@ internal sealed class RulesUpgrader(LoopContext context, PeerRpc calls, JobPropo
     private int _pending;
     private long _nextRoundMs = long.MinValue;
 
-    public override void Push()
+    public override void Submit()
     {
-        if (_pending > 0 || context.NowMs < _nextRoundMs || !proposals.IsFree)
+        if (_pending > 0 || context.NowMs < _nextRoundMs || !proposer.IsFree)
         {
             return;
         }
@@ -39,27 +39,27 @@ internal sealed class RulesUpgrader(LoopContext context, PeerRpc calls, JobPropo
         {
             if (member == context.Self)
             {
-                Take(member, context.Options.MaxRulesVersion);
+                Handle(member, context.Options.MaxRulesVersion);
                 continue;
             }
 
             ClusterStatusRequest request = new(context.Self, member, context.Core.Term, context.Ids.Next());
             long deadlineMs = context.NowMs + context.Options.Raft.MinElectionTimeoutMs;
-            if (!calls.Ask<ClusterStatusResponse>(request, deadlineMs, response => Take(member, response?.MaxRulesVersion)))
+            if (!rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => Handle(member, response?.MaxRulesVersion)))
             {
-                Take(member, supported: null);
+                Handle(member, supported: null);
             }
         }
     }
 
-    private void Take(NodeId member, RulesVersion? supported)
+    private void Handle(NodeId member, RulesVersion? supported)
     {
         _pending--;
         _supported[member] = supported ?? RulesVersion.V1;
         RulesVersion common = context.Core.Configuration.Members.Min(each => _supported.GetValueOrDefault(each.Id, RulesVersion.V1));
         if (common > context.Rules && common <= context.Options.MaxRulesVersion)
         {
-            proposals.TryPropose(new UpgradeRulesCommand(common));
+            proposer.TryPropose(new UpgradeRulesCommand(common));
         }
     }
 }

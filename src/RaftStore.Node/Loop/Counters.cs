@@ -5,7 +5,7 @@ namespace RaftStore.Node.Loop;
 internal sealed class Counters
 {
     private long _framesRefused;
-    private long _framesDroppedAtGate;
+    private long _framesDroppedAtQueue;
 
     public long Proposals { get; set; }
 
@@ -49,7 +49,7 @@ internal sealed class Counters
     public void FrameRefused() => Interlocked.Increment(ref _framesRefused);
 
     /// <summary>Counts a frame dropped because the input queue was full. Any thread may call this.</summary>
-    public void FrameDroppedAtGate() => Interlocked.Increment(ref _framesDroppedAtGate);
+    public void FrameDroppedAtQueue() => Interlocked.Increment(ref _framesDroppedAtQueue);
 
     /// <summary>Reads all counters. Any thread may call this.</summary>
     public NodeCounters Read(int waiters) => new(
@@ -63,7 +63,7 @@ internal sealed class Counters
         RefusedWrites,
         TimedOutWrites,
         FramesSent,
-        FramesDropped + Interlocked.Read(ref _framesDroppedAtGate),
+        FramesDropped + Interlocked.Read(ref _framesDroppedAtQueue),
         Interlocked.Read(ref _framesRefused),
         AppendsDropped,
         Campaigns,

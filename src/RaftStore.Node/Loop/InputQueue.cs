@@ -23,11 +23,11 @@ internal sealed class InputQueue(NodeOptions options)
     private int _waiters;
     private long _heldBytes;
     private long _frameBytes;
-    private int _inquiries;
+    private int _controlRequests;
     private bool _isClosed;
     private bool _isStopped;
-    private bool _isPumpWaiting;
-    private bool _readsWakePump = true;
+    private bool _isLoopWaiting;
+    private bool _readsWakeLoop = true;
 
     /// <summary>True once it accepts no more requests of clients.</summary>
     public bool IsClosed => Volatile.Read(ref _isClosed);
@@ -51,7 +51,7 @@ internal sealed class InputQueue(NodeOptions options)
         {
             lock (_gate)
             {
-                return new InputLoad(_waiters, _heldBytes, _frameBytes, _inquiries);
+                return new InputLoad(_waiters, _heldBytes, _frameBytes, _controlRequests);
             }
         }
     }
@@ -79,7 +79,7 @@ internal sealed class InputQueue(NodeOptions options)
             RefusalReason reason = Admit(1, 0);
             if (reason == RefusalReason.None)
             {
-                Add(read, wakesPump: _readsWakePump || read.Revision > 0);
+                Add(read, wakesLoop: _readsWakeLoop || read.Revision > 0);
             }
 
             return reason;
@@ -130,13 +130,13 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Adds a question, unless too many are waiting or the node has stopped.</summary>
-    public bool TryAdd(DescribeClusterInput inquiry) => TryAddQuestion(inquiry);
+    public bool TryAdd(DescribeClusterInput input) => TryAddControlRequest(input);
 
     /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
-    public bool TryAdd(AdminInput inquiry) => TryAddQuestion(inquiry);
+    public bool TryAdd(AdminInput input) => TryAddControlRequest(input);
 
     /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
-    public bool TryAdd(CaptureInput capture) => TryAddQuestion(capture);
+    public bool TryAdd(CaptureInput capture) => TryAddControlRequest(capture);
 
     /// <summary>Returns everything that arrived since the last call; valid until the next. Pump thread.</summary>
     public ReadOnlySpan<object> TakeAll()
@@ -148,7 +148,7 @@ internal sealed class InputQueue(NodeOptions options)
             _takenCount = _filled;
             _filled = 0;
             _frameBytes = 0;
-            _inquiries = 0;
+            _controlRequests = 0;
         }
 
         return _taken.AsSpan(0, _takenCount);
@@ -171,12 +171,12 @@ internal sealed class InputQueue(NodeOptions options)
     {
         lock (_gate)
         {
-            _readsWakePump = forReads;
+            _readsWakeLoop = forReads;
             if (_filled == 0 && !_isStopped && timeoutMs != 0)
             {
-                _isPumpWaiting = true;
+                _isLoopWaiting = true;
                 Monitor.Wait(_gate, timeoutMs);
-                _isPumpWaiting = false;
+                _isLoopWaiting = false;
             }
 
             return _filled > 0;
@@ -203,17 +203,17 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    private bool TryAddQuestion(object question)
+    private bool TryAddControlRequest(object input)
     {
         lock (_gate)
         {
-            if (_isStopped || _inquiries == MaxControlRequests)
+            if (_isStopped || _controlRequests == MaxControlRequests)
             {
                 return false;
             }
 
-            _inquiries++;
-            Add(question);
+            _controlRequests++;
+            Add(input);
             return true;
         }
     }
@@ -235,7 +235,7 @@ internal sealed class InputQueue(NodeOptions options)
         return RefusalReason.None;
     }
 
-    private void Add(object input, bool wakesPump = true)
+    private void Add(object input, bool wakesLoop = true)
     {
         if (_filled == _filling.Length)
         {
@@ -243,10 +243,10 @@ internal sealed class InputQueue(NodeOptions options)
         }
 
         _filling[_filled++] = input;
-        if (_isPumpWaiting && wakesPump)
+        if (_isLoopWaiting && wakesLoop)
         {
             // Wake the pump only once, however much arrives before it runs.
-            _isPumpWaiting = false;
+            _isLoopWaiting = false;
             Monitor.Pulse(_gate);
         }
     }

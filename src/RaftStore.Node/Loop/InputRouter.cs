@@ -6,23 +6,23 @@ namespace RaftStore.Node.Loop;
 /// <summary>Maps each type of input to the parts of the pump that handle it, with one lookup per input. Pump thread.</summary>
 internal sealed class InputRouter(RaftNode core)
 {
-    private readonly Dictionary<Type, Action<object>> _takers = [];
+    private readonly Dictionary<Type, Action<object>> _handlers = [];
 
-    /// <summary>Sends inputs of exactly this type to <paramref name="take"/>. If several parts want the same type, they get it in the order of the
+    /// <summary>Sends inputs of exactly this type to <paramref name="handler"/>. If several parts want the same type, they get it in the order of the
     /// list.</summary>
-    public void Add<T>(Action<T> take)
+    public void Add<T>(Action<T> handler)
         where T : class
     {
-        Action<object> taker = input => take((T)input);
-        _takers[typeof(T)] = _takers.TryGetValue(typeof(T), out Action<object>? earlier) ? earlier + taker : taker;
+        Action<object> untyped = input => handler((T)input);
+        _handlers[typeof(T)] = _handlers.TryGetValue(typeof(T), out Action<object>? earlier) ? earlier + untyped : untyped;
     }
 
     /// <summary>Passes an input to its parts. Messages that no part has asked for go to the core.</summary>
-    public void Take(object input)
+    public void Dispatch(object input)
     {
-        if (_takers.TryGetValue(input.GetType(), out Action<object>? take))
+        if (_handlers.TryGetValue(input.GetType(), out Action<object>? handler))
         {
-            take(input);
+            handler(input);
         }
         else if (input is Message message)
         {

@@ -17,10 +17,10 @@ internal sealed record PeerChange(NodeId Peer, PeerChannel Channel, bool IsConne
 internal sealed record MemoryReport(bool IsLow);
 
 /// <summary>A caller wants the current state, to write it somewhere.</summary>
-internal sealed record CaptureInput(TaskCompletionSource<CapturedState?> Answer);
+internal sealed record CaptureInput(TaskCompletionSource<CapturedState?> Completion);
 
 /// <summary>A caller asks about the cluster.</summary>
-internal sealed record DescribeClusterInput(TaskCompletionSource<ClusterView> Answer, long DeadlineMs);
+internal sealed record DescribeClusterInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
 
 /// <summary>A caller wants to change something about the cluster.</summary>
-internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Answer, long DeadlineMs);
+internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);

@@ -6,18 +6,18 @@ namespace RaftStore.Node.Loop;
 /// together, this node can probably not reach a majority, and callers are told at once to ask another node. Pump thread.</summary>
 internal sealed class LeaderlessTimer(LoopContext context) : LoopComponent
 {
-    private readonly long _patienceMs = (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;
+    private readonly long _timeoutMs = (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;
     private long _sinceMs = context.NowMs;
 
     /// <summary>True if there is no point in waiting any longer for an election.</summary>
-    public bool IsLong => context.Core.Leader.IsNone && context.NowMs - _sinceMs >= _patienceMs;
+    public bool HasExpired => context.Core.Leader.IsNone && context.NowMs - _sinceMs >= _timeoutMs;
 
     /// <summary>The waiters of a list that must be refused now.</summary>
-    public IReadOnlyList<T> GivingUp<T>(WaiterList<T> waiters)
+    public IReadOnlyList<T> ToRefuse<T>(WaiterList<T> waiters)
         where T : Waiter
     {
         List<T>? refused = null;
-        for (T? waiter = IsLong ? waiters.First : null; waiter is not null; waiter = WaiterList<T>.After(waiter))
+        for (T? waiter = HasExpired ? waiters.First : null; waiter is not null; waiter = WaiterList<T>.After(waiter))
         {
             if (!waiter.WaitsForLeader)
             {

@@ -11,13 +11,13 @@ public sealed class LogFetchWorker
     private readonly object _gate = new();
     private readonly Queue<LogFetchRequest> _requests = new();
     private readonly LogReader _log;
-    private readonly InputQueue _reports;
+    private readonly InputQueue _inputs;
     private bool _isStopped;
 
-    internal LogFetchWorker(LogReader log, InputQueue reports)
+    internal LogFetchWorker(LogReader log, InputQueue inputs)
     {
         _log = log;
-        _reports = reports;
+        _inputs = inputs;
     }
 
     /// <summary>Entries after this one can be read.</summary>
@@ -74,13 +74,13 @@ public sealed class LogFetchWorker
         try
         {
             LogSlice? piece = _log.Read(request.NotAfter, request.UpTo, request.MaxBytes);
-            _reports.AddEvent(new LogFetchResponse(request, piece?.Before, piece?.Batches ?? [], _log.Base.Index));
+            _inputs.AddEvent(new LogFetchResponse(request, piece?.Before, piece?.Batches ?? [], _log.Base.Index));
         }
         catch (DataDirectoryException damage)
         {
             // Everything in it is applied, so a snapshot of the state can replace the damaged part.
-            _reports.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
-            _reports.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
+            _inputs.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
+            _inputs.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }
 
         return true;

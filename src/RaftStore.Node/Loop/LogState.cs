@@ -14,17 +14,17 @@ internal sealed class LogState
     private const int RecordOverheadBytes = 128;
 
     /// <summary>Limits the space that one large value can demand if it does not fit, so that it does not block many small ones for too long.</summary>
-    private const long MaxLackedBytes = 1 << 20;
+    private const long MaxShortfallBytes = 1 << 20;
 
     /// <summary>A snapshot is due once the log has room for only this many more segments. Writes need them while the snapshot is written.</summary>
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;
     private readonly long _reserveBytes;
-    private readonly Queue<(PersistToken Token, long Bytes)> _underWay = new();
-    private long _underWayBytes;
+    private readonly Queue<(PersistToken Token, long Bytes)> _pending = new();
+    private long _pendingBytes;
     private long _reservedBytes;
-    private long _lackedBytes;
+    private long _shortfallBytes;
     private PersistToken _newest = new(long.MinValue);
     private PersistToken _purgedAfter = new(long.MinValue);
 
@@ -33,7 +33,7 @@ internal sealed class LogState
         _writer = writer;
         _reserveBytes = reserveBytes;
         LengthBytes = writer.LogBytes;
-        LookAtSpace();
+        RefreshSpace();
     }
 
     /// <summary>The log's length since the last purge, in bytes.</summary>
@@ -41,7 +41,7 @@ internal sealed class LogState
 
     /// <summary>False while the disk is full: new entries would use up the reserve, and nothing pending will change that, or a snapshot of the state
     /// would no longer fit.</summary>
-    public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _lackedBytes);
+    public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
     public DiskShortage? Shortage { get; private set; }
@@ -53,10 +53,10 @@ internal sealed class LogState
     public bool IsDueForTightDisk => IsDiskFilling && LengthBytes > _writer.SegmentBytes;
 
     /// <summary>True if no request is pending.</summary>
-    public bool IsIdle => _underWay.Count == 0;
+    public bool IsIdle => _pending.Count == 0;
 
     /// <summary>Maximum log space that the pending requests may take, in bytes.</summary>
-    public long UnderWayBytes => _underWayBytes;
+    public long PendingBytes => _pendingBytes;
 
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
@@ -67,8 +67,8 @@ internal sealed class LogState
     /// <summary>True if this many bytes fit next to the pending requests without touching the reserve. If they do not fit although there is space,
     /// they wait until the disk has answered.</summary>
     /// <param name="bytes">Maximum log space that they may take.</param>
-    /// <param name="makesRoom">True for commands that let the store shrink; they may use half of the reserve.</param>
-    public bool HasSpaceFor(long bytes, bool makesRoom = false) => Leaves(makesRoom ? _reserveBytes / 2 : _reserveBytes, bytes);
+    /// <param name="freesSpace">True for commands that let the store shrink; they may use half of the reserve.</param>
+    public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
     /// <summary>How many of these batches fit, starting with the first. A leader that knows that space is short here sends only commands that free space,
     /// plus what it had already sent. Those may use three quarters of the reserve; a leader uses at most half of its own.</summary>
@@ -86,14 +86,14 @@ internal sealed class LogState
 
         if (count == 0 && IsIdle)
         {
-            Lacks(CostOf(batches[0].LengthBytes));
+            RecordShortfall(CostOf(batches[0].LengthBytes));
         }
 
         return count;
     }
 
     /// <summary>Records that this many bytes did not fit although nothing was pending. The disk counts as full until they would fit.</summary>
-    public void Lacks(long bytes) => _lackedBytes = Math.Max(_lackedBytes, Math.Min(bytes, MaxLackedBytes));
+    public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of that length may take.</summary>
     /// <remarks>A record has a header, and if it does not fit into the rest of a segment, that rest is lost. For small records the reserve covers
@@ -109,8 +109,8 @@ internal sealed class LogState
             bytes += CostOf(batch.LengthBytes);
         }
 
-        _underWay.Enqueue((request.Token, bytes));
-        _underWayBytes += bytes;
+        _pending.Enqueue((request.Token, bytes));
+        _pendingBytes += bytes;
         _newest = request.Token;
         _writer.Enqueue(request);
     }
@@ -130,16 +130,16 @@ internal sealed class LogState
             LengthBytes = completion.LogBytes;
         }
 
-        while (_underWay.TryPeek(out (PersistToken Token, long Bytes) first) && first.Token.Value <= completion.Token.Value)
+        while (_pending.TryPeek(out (PersistToken Token, long Bytes) first) && first.Token.Value <= completion.Token.Value)
         {
-            _underWay.Dequeue();
-            _underWayBytes -= first.Bytes;
+            _pending.Dequeue();
+            _pendingBytes -= first.Bytes;
             core.Persisted(first.Token);
         }
     }
 
     /// <summary>Checks whether there is space again. A node that refuses every write hears nothing from its log, so it has to ask.</summary>
-    public void LookAtSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
+    public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
     /// <summary>How many bytes of the log a snapshot of the present state would free at least. Only whole segments are deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
@@ -171,12 +171,12 @@ internal sealed class LogState
         _writer.RequestPurge(index, neededAfter);
     }
 
-    private bool Leaves(long reserveBytes, long bytes) => _reservedBytes - _underWayBytes - bytes >= reserveBytes;
+    private bool Leaves(long reserveBytes, long bytes) => _reservedBytes - _pendingBytes - bytes >= reserveBytes;
 
     private void Reserved(long bytes, bool makesSpace)
     {
         _reservedBytes = bytes;
         IsPreallocating = makesSpace;
-        _lackedBytes = HasSpace ? 0 : _lackedBytes;
+        _shortfallBytes = HasSpace ? 0 : _shortfallBytes;
     }
 }

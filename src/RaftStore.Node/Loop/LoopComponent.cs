@@ -7,7 +7,7 @@ namespace RaftStore.Node.Loop;
 internal abstract class LoopComponent
 {
     /// <summary>Registers the inputs that this part handles. Called once.</summary>
-    public virtual void Listen(InputRouter inputs)
+    public virtual void Register(InputRouter inputs)
     {
     }
 
@@ -17,7 +17,7 @@ internal abstract class LoopComponent
     }
 
     /// <summary>Called after all inputs of the pass. The part may propose or ask the core for something, which is then carried out in the same pass.</summary>
-    public virtual void Push()
+    public virtual void Submit()
     {
     }
 
@@ -26,8 +26,8 @@ internal abstract class LoopComponent
     {
     }
 
-    /// <summary>Called at the end of the pass. Callers answered through <see cref="LoopContext.Answer"/> continue after the node's status is updated.</summary>
-    public virtual void EndPass()
+    /// <summary>Called at the end of the pass. Callers answered through <see cref="LoopContext.Respond"/> continue after the node's status is updated.</summary>
+    public virtual void EndIteration()
     {
     }
 

@@ -8,7 +8,7 @@ namespace RaftStore.Node.Loop;
 /// <summary>What the pump's parts share. Pump thread.</summary>
 internal sealed class LoopContext
 {
-    private readonly List<Action> _answers = [];
+    private readonly List<Action> _responses = [];
     private int _releasedWaiters;
     private long _releasedBytes;
 
@@ -90,10 +90,10 @@ internal sealed class LoopContext
     public void ReleaseBytes(long bytes) => _releasedBytes += bytes;
 
     /// <summary>Answers a caller at the end of the pass, when the node's status is up to date. It allocates, so use it only for rare requests.</summary>
-    public void Answer<T>(TaskCompletionSource<T> caller, T answer) => _answers.Add(() => caller.TrySetResult(answer));
+    public void Respond<T>(TaskCompletionSource<T> caller, T response) => _responses.Add(() => caller.TrySetResult(response));
 
     /// <summary>Ends the pass: callers continue, and the input queue has room again.</summary>
-    public void EndPass()
+    public void EndIteration()
     {
         if (_releasedWaiters > 0 || _releasedBytes > 0)
         {
@@ -102,10 +102,10 @@ internal sealed class LoopContext
             _releasedBytes = 0;
         }
 
-        if (_answers.Count > 0)
+        if (_responses.Count > 0)
         {
-            _answers.ForEach(answer => answer());
-            _answers.Clear();
+            _responses.ForEach(response => response());
+            _responses.Clear();
         }
 
         Completions.Dispatch();

@@ -15,110 +15,110 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
 
     /// <summary>Maximum number of answers to remember. Only operators' requests must not be carried out twice, and few of them come while a frame is on its
     /// way.</summary>
-    private const int MaxAnswers = 64;
+    private const int MaxResponses = 64;
 
-    private readonly List<Call> _asked = [];
-    private readonly List<PeerRpcRequest> _takenUp = [];
-    private readonly Queue<PeerRpcResponse> _answers = new(MaxAnswers);
+    private readonly List<Call> _pending = [];
+    private readonly List<PeerRpcRequest> _accepted = [];
+    private readonly Queue<PeerRpcResponse> _responses = new(MaxResponses);
 
     /// <summary>The number of pending questions.</summary>
-    public int Count => _asked.Count;
+    public int Count => _pending.Count;
 
-    /// <summary>Asks a member, then calls <paramref name="then"/> once: with the answer, or with null at the deadline or when the node stops.</summary>
-    /// <returns>False if the question certainly did not leave; <paramref name="then"/> is not called then.</returns>
-    public bool Ask<TAnswer>(PeerRpcRequest question, long deadlineMs, Action<TAnswer?> then)
-        where TAnswer : PeerRpcResponse
+    /// <summary>Asks a member, then calls <paramref name="callback"/> once: with the answer, or with null at the deadline or when the node stops.</summary>
+    /// <returns>False if the question certainly did not leave; <paramref name="callback"/> is not called then.</returns>
+    public bool TrySend<TResponse>(PeerRpcRequest request, long deadlineMs, Action<TResponse?> callback)
+        where TResponse : PeerRpcResponse
     {
-        if (_asked.Count == MaxPending || !context.Outbox.Send(question))
+        if (_pending.Count == MaxPending || !context.Outbox.Send(request))
         {
             return false;
         }
 
-        _asked.Add(new Call(question, deadlineMs, typeof(TAnswer), answer => then((TAnswer?)answer)));
+        _pending.Add(new Call(request, deadlineMs, typeof(TResponse), response => callback((TResponse?)response)));
         return true;
     }
 
     /// <summary>Stops waiting for an answer.</summary>
-    public void Forget(PeerRpcRequest question) => _asked.RemoveAll(call => call.Question.Id == question.Id);
+    public void Cancel(PeerRpcRequest request) => _pending.RemoveAll(call => call.Request.Id == request.Id);
 
-    /// <summary>Handles an answer. A part that asks questions registers this method in <see cref="LoopComponent.Listen"/> for the type of its answers.</summary>
-    public void Take(PeerRpcResponse answer)
+    /// <summary>Handles an answer. A part that asks questions registers this method in <see cref="LoopComponent.Register"/> for the type of its answers.</summary>
+    public void Handle(PeerRpcResponse response)
     {
-        int place = _asked.FindIndex(call => call.Question.Id == answer.Id && call.Question.To == answer.From && call.Answer == answer.GetType());
-        if (place >= 0)
+        int index = _pending.FindIndex(call => call.Request.Id == response.Id && call.Request.To == response.From && call.ResponseType == response.GetType());
+        if (index >= 0)
         {
-            End(place, answer);
+            Complete(index, response);
         }
     }
 
     /// <summary>Accepts a question that must not be carried out twice. A frame may arrive twice, and the second attempt would fail because of the
     /// first.</summary>
     /// <returns>False if the question came before. Its answer is then sent again, or will follow.</returns>
-    public bool TryTakeUp(PeerRpcRequest question)
+    public bool TryAccept(PeerRpcRequest request)
     {
-        if (_takenUp.Exists(other => IsSame(other, question.From, question.Id)))
+        if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))
         {
             return false;
         }
 
-        foreach (PeerRpcResponse answer in _answers)
+        foreach (PeerRpcResponse response in _responses)
         {
-            if (answer.To == question.From && answer.Id == question.Id)
+            if (response.To == request.From && response.Id == request.Id)
             {
-                context.Outbox.Send(answer with { Term = context.Core.Term });
+                context.Outbox.Send(response with { Term = context.Core.Term });
                 return false;
             }
         }
 
-        _takenUp.Add(question);
+        _accepted.Add(request);
         return true;
     }
 
     /// <summary>Answers an accepted question.</summary>
-    /// <param name="keeps">False if nothing was done, so that the question counts as new if it arrives again.</param>
-    public void Answer(PeerRpcResponse answer, bool keeps)
+    /// <param name="remember">False if nothing was done, so that the question counts as new if it arrives again.</param>
+    public void Respond(PeerRpcResponse response, bool remember)
     {
-        if (keeps)
+        if (remember)
         {
-            if (_answers.Count == MaxAnswers)
+            if (_responses.Count == MaxResponses)
             {
-                _answers.Dequeue();
+                _responses.Dequeue();
             }
 
-            _answers.Enqueue(answer);
+            _responses.Enqueue(response);
         }
 
-        _takenUp.RemoveAll(question => IsSame(question, answer.To, answer.Id));
-        context.Outbox.Send(answer);
+        _accepted.RemoveAll(request => IsSame(request, response.To, response.Id));
+        context.Outbox.Send(response);
     }
 
     public override void Tick()
     {
-        for (int i = _asked.Count - 1; i >= 0; i--)
+        for (int i = _pending.Count - 1; i >= 0; i--)
         {
-            if (_asked[i].DeadlineMs <= context.NowMs)
+            if (_pending[i].DeadlineMs <= context.NowMs)
             {
-                End(i, answer: null);
+                Complete(i, response: null);
             }
         }
     }
 
     public override void Stop()
     {
-        while (_asked.Count > 0)
+        while (_pending.Count > 0)
         {
-            End(_asked.Count - 1, answer: null);
+            Complete(_pending.Count - 1, response: null);
         }
     }
 
-    private static bool IsSame(PeerRpcRequest question, NodeId from, ulong id) => question.From == from && question.Id == id;
+    private static bool IsSame(PeerRpcRequest request, NodeId from, ulong id) => request.From == from && request.Id == id;
 
-    private void End(int place, PeerRpcResponse? answer)
+    private void Complete(int index, PeerRpcResponse? response)
     {
-        Call call = _asked[place];
-        _asked.RemoveAt(place);
-        call.Then(answer);
+        Call call = _pending[index];
+        _pending.RemoveAt(index);
+        call.Callback(response);
     }
 
-    private readonly record struct Call(PeerRpcRequest Question, long DeadlineMs, Type Answer, Action<PeerRpcResponse?> Then);
+    private readonly record struct Call(PeerRpcRequest Request, long DeadlineMs, Type ResponseType, Action<PeerRpcResponse?> Callback);
 }

@@ -7,18 +7,18 @@ namespace RaftStore.Node.Loop;
 /// of this one. The upper half is drawn at random for each run, and again when the lower half, a counter, is used up.</summary>
 internal sealed class RequestIdGenerator
 {
-    private ulong _drawn;
+    private ulong _random;
     private ulong _run;
     private uint _next;
 
     /// <summary>Draws the upper half from everything that distinguishes this run.</summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
-        _drawn = Mix(options.Seed);
-        _drawn = Mix(_drawn ^ (ulong)initial.NowMs);
-        _drawn = Mix(_drawn ^ (ulong)initial.HardState.Term);
-        _drawn = Mix(_drawn ^ options.Id.Value);
-        DrawRun();
+        _random = Mix(options.Seed);
+        _random = Mix(_random ^ (ulong)initial.NowMs);
+        _random = Mix(_random ^ (ulong)initial.HardState.Term);
+        _random = Mix(_random ^ options.Id.Value);
+        NextRun();
     }
 
     /// <summary>The next number.</summary>
@@ -29,7 +29,7 @@ internal sealed class RequestIdGenerator
     {
         if (_next > uint.MaxValue - (uint)count)
         {
-            DrawRun();
+            NextRun();
         }
 
         ulong first = _run | _next;
@@ -38,10 +38,10 @@ internal sealed class RequestIdGenerator
     }
 
     // 30 bits, so that the whole number is positive, as the gate requires.
-    private void DrawRun()
+    private void NextRun()
     {
-        _drawn = Mix(_drawn);
-        _run = (_drawn & 0x3FFF_FFFF) << 32;
+        _random = Mix(_random);
+        _run = (_random & 0x3FFF_FFFF) << 32;
         _next = 0;
     }
 

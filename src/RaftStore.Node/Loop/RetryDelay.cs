@@ -7,7 +7,7 @@ namespace RaftStore.Node.Loop;
 internal sealed class RetryDelay
 {
     /// <summary>Longer than a round trip, yet unnoticeable compared with an election.</summary>
-    private const int PauseMs = 50;
+    private const int DelayMs = 50;
 
     private long _untilMs = long.MinValue;
     private NodeId _leader;
@@ -15,7 +15,7 @@ internal sealed class RetryDelay
 
     public void Begin(RaftNode core, long nowMs)
     {
-        _untilMs = nowMs + PauseMs;
+        _untilMs = nowMs + DelayMs;
         _leader = core.Leader;
         _term = core.Term;
     }

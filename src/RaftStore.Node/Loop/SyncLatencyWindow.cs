@@ -11,16 +11,16 @@ internal sealed class SyncLatencyWindow
     private readonly long[] _microseconds = new long[Length];
     private readonly long[] _sorted = new long[Length];
     private long _count;
-    private long _summarisedCount;
-    private long _summarisedAtMs = long.MinValue / 2;
+    private long _summarizedCount;
+    private long _summarizedAtMs = long.MinValue / 2;
     private SyncLatency _summary;
 
     public void Add(long microseconds) => _microseconds[_count++ % Length] = microseconds;
 
     /// <summary>The percentiles, at most half a second old.</summary>
-    public SyncLatency Summarise(long nowMs)
+    public SyncLatency Summarize(long nowMs)
     {
-        if (_count == _summarisedCount || nowMs - _summarisedAtMs < RefreshMs)
+        if (_count == _summarizedCount || nowMs - _summarizedAtMs < RefreshMs)
         {
             return _summary;
         }
@@ -29,8 +29,8 @@ internal sealed class SyncLatencyWindow
         Array.Copy(_microseconds, _sorted, used);
         Array.Sort(_sorted, 0, used);
         _summary = new SyncLatency(At(used, 50), At(used, 99), _sorted[used - 1]);
-        _summarisedCount = _count;
-        _summarisedAtMs = nowMs;
+        _summarizedCount = _count;
+        _summarizedAtMs = nowMs;
         return _summary;
     }
 

@@ -9,7 +9,7 @@ namespace RaftStore.Node.Membership;
 
 /// <summary>Carries out cluster changes, for callers on this node and for other members. As leader it changes the members and transfers leadership; any member
 /// repairs its own state. A change that has to wait for an earlier one is retried until its deadline. Pump thread.</summary>
-internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRepair repair) : LoopComponent
+internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
     /// <summary>Maximum number of tasks. Further requests from other members are refused. A few are enough, because only people change a cluster.</summary>
     private const int MaxTasks = 64;
@@ -17,17 +17,17 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
     private readonly List<AdminTask> _tasks = [];
     private readonly long _termAtStart = context.Core.Term;
 
-    public override void Listen(InputRouter inputs) => inputs.Add<AdminRequest>(Take);
+    public override void Register(InputRouter inputs) => inputs.Add<AdminRequest>(Handle);
 
     /// <summary>True if this node is responsible for the action now.</summary>
     public bool IsForThisNode(AdminAction action) => action is RepairState repairing ? repairing.Member == context.Self : context.IsLeader;
 
-    /// <summary>Carries out an action, now or when it becomes possible. <paramref name="then"/> receives the outcome, or null if nothing was done
+    /// <summary>Carries out an action, now or when it becomes possible. <paramref name="callback"/> receives the outcome, or null if nothing was done
     /// because this node no longer leads.</summary>
     /// <param name="isRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
-    public void Begin(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> then)
+    public void Begin(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
     {
-        AdminTask task = new(action, isRepeated, deadlineMs, then) { Term = context.Core.Term };
+        AdminTask task = new(action, isRepeated, deadlineMs, callback) { Term = context.Core.Term };
         _tasks.Add(task);
         Begin(task);
     }
@@ -39,13 +39,13 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
         {
             if (_tasks[i].DeadlineMs <= context.NowMs)
             {
-                End(_tasks[i], Unfinished(_tasks[i]));
+                End(_tasks[i], OutcomeAtDeadline(_tasks[i]));
             }
         }
     }
 
     /// <summary>Retries tasks that had to wait.</summary>
-    public override void Push()
+    public override void Submit()
     {
         for (int i = _tasks.Count - 1; i >= 0; i--)
         {
@@ -57,7 +57,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
     }
 
     /// <summary>Ends finished tasks.</summary>
-    public override void EndPass()
+    public override void EndIteration()
     {
         for (int i = _tasks.Count - 1; i >= 0; i--)
         {
@@ -72,40 +72,40 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
     {
         while (_tasks.Count > 0)
         {
-            End(_tasks[0], Unfinished(_tasks[0]));
+            End(_tasks[0], OutcomeAtDeadline(_tasks[0]));
         }
     }
 
     /// <summary>Handles another member's question. It must be for this node, or for the leader of exactly that term, because the asking node may ask
     /// another leader in a later one.</summary>
-    private void Take(AdminRequest question)
+    private void Handle(AdminRequest request)
     {
-        if (!calls.TryTakeUp(question))
+        if (!rpc.TryAccept(request))
         {
             return;
         }
 
-        if (question.Action is ChangeMembership && question.Term <= _termAtStart)
+        if (request.Action is ChangeMembership && request.Term <= _termAtStart)
         {
             // An earlier run of this node may have led that term and started the change.
-            Answer(question, new AdminOutcome(AdminResult.Unknown, NodeId.None));
+            Respond(request, new AdminOutcome(AdminResult.Unknown, NodeId.None));
             return;
         }
 
-        bool isOurs = IsForThisNode(question.Action) && (question.Action is RepairState || question.Term == context.Core.Term);
-        if (!isOurs || !context.Core.Knows(question.From) || _tasks.Count >= MaxTasks)
+        bool isOurs = IsForThisNode(request.Action) && (request.Action is RepairState || request.Term == context.Core.Term);
+        if (!isOurs || !context.Core.Knows(request.From) || _tasks.Count >= MaxTasks)
         {
-            Answer(question, outcome: null);
+            Respond(request, outcome: null);
             return;
         }
 
-        Begin(question.Action, question.IsRepeated, context.NowMs + question.TimeoutMs, outcome => Answer(question, outcome));
+        Begin(request.Action, request.IsRepeated, context.NowMs + request.TimeoutMs, outcome => Respond(request, outcome));
     }
 
-    private void Answer(AdminRequest question, AdminOutcome? outcome)
-        => calls.Answer(new AdminResponse(context.Self, question.From, context.Core.Term, question.Id, outcome), keeps: outcome is not null);
+    private void Respond(AdminRequest request, AdminOutcome? outcome)
+        => rpc.Respond(new AdminResponse(context.Self, request.From, context.Core.Term, request.Id, outcome), remember: outcome is not null);
 
-    private AdminOutcome Unfinished(AdminTask task) => task.Stage switch
+    private AdminOutcome OutcomeAtDeadline(AdminTask task) => task.Stage switch
     {
         AdminStage.Waiting when !task.IsRepeated => new AdminOutcome(AdminResult.TimedOut, task.Member),
         AdminStage.Repairing when repair.Status.Stage == RepairStage.Waiting && !context.Core.IsInContactWithLeader
@@ -119,23 +119,23 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
         switch (task.Action)
         {
             case RepairState repairing:
-                Begun(task, repair.Begin(repairing.Trusts));
+                HandleStart(task, repair.Begin(repairing.Trusts));
                 break;
             case var _ when !context.IsLeader || context.Core.Term != task.Term:
                 End(task, outcome: null);
                 break;
             case ChangeMembership change:
-                Begun(task, context.Core.ChangeMembership(change.Change));
+                HandleStart(task, context.Core.ChangeMembership(change.Change));
                 break;
             case TransferLeadership transfer:
-                Begun(task, context.Core.TransferLeadership(transfer.Target));
+                HandleStart(task, context.Core.TransferLeadership(transfer.Target));
                 break;
             default:
                 throw new NotSupportedException($"Unknown action {task.Action}.");
         }
     }
 
-    private void Begun(AdminTask task, AdminResult result)
+    private void HandleStart(AdminTask task, AdminResult result)
     {
         switch (result)
         {
@@ -143,7 +143,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
                 task.Stage = AdminStage.Repairing;
                 break;
             case AdminResult.TimedOut:
-                TryLater(task);
+                RetryLater(task);
                 break;
             default:
                 End(task, new AdminOutcome(result, task.Member));
@@ -151,7 +151,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
         }
     }
 
-    private void Begun(AdminTask task, MembershipResult result)
+    private void HandleStart(AdminTask task, MembershipResult result)
     {
         task.Member = result.Member;
         switch (result.Status)
@@ -161,16 +161,16 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
                 task.Index = result.Index;
                 break;
             case MembershipStatus.TermNotCommitted or MembershipStatus.ChangePending or MembershipStatus.NotLeader:
-                TryLater(task);
+                RetryLater(task);
                 break;
             default:
                 AdminOutcome refused = new(AdminResults.Of(result.Status), result.Member);
-                End(task, task.IsRepeated ? DoneBefore(task.Action) ?? refused : refused);
+                End(task, task.IsRepeated ? FindEarlierSuccess(task.Action) ?? refused : refused);
                 break;
         }
     }
 
-    private void Begun(AdminTask task, TransferStatus status)
+    private void HandleStart(AdminTask task, TransferStatus status)
     {
         switch (status)
         {
@@ -179,7 +179,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
                 task.Member = context.Core.TransferTarget;
                 break;
             case TransferStatus.Pending or TransferStatus.NotLeader:
-                TryLater(task);
+                RetryLater(task);
                 break;
             default:
                 End(task, new AdminOutcome(AdminResults.Of(status), NodeId.None));
@@ -187,10 +187,10 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
         }
     }
 
-    private void TryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
+    private void RetryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
 
     // The core refuses the change now, perhaps because the first attempt succeeded. Nothing is pending here, so what the core holds is committed.
-    private AdminOutcome? DoneBefore(AdminAction action)
+    private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;
         NodeId done = action is not ChangeMembership { Change: var change } ? NodeId.None : change switch
@@ -242,7 +242,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
     private void End(AdminTask task, AdminOutcome? outcome)
     {
         _tasks.Remove(task);
-        task.Then(outcome);
+        task.Callback(outcome);
     }
 }
 
@@ -250,8 +250,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc calls, StateRep
 /// <param name="action">The change.</param>
 /// <param name="isRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
 /// <param name="deadlineMs">When the caller stops waiting.</param>
-/// <param name="then">Receives the outcome; null if nothing was done because this node does not lead in that term.</param>
-internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> then)
+/// <param name="callback">Receives the outcome; null if nothing was done because this node does not lead in that term.</param>
+internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
 {
     public AdminAction Action { get; } = action;
 
@@ -259,7 +259,7 @@ internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadli
 
     public long DeadlineMs { get; } = deadlineMs;
 
-    public Action<AdminOutcome?> Then { get; } = then;
+    public Action<AdminOutcome?> Callback { get; } = callback;
 
     public AdminStage Stage { get; set; }
 

@@ -12,74 +12,74 @@ namespace RaftStore.Node.Membership;
 /// If the leader is lost, the change is retried with the next one. This is safe: a question is valid for one term, and once a later leader's first
 /// entry commits, nothing more can come from earlier terms. So that leader either finds the change done, or starts it.
 /// </remarks>
-internal sealed class AdminRouter(LoopContext context, LeaderlessTimer absence, PeerRpc calls, AdminExecutor work) : LoopComponent
+internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
     /// <summary>Maximum number of pending requests. A few are enough, because only people change a cluster.</summary>
-    private const int MaxWishes = 64;
+    private const int MaxRequests = 64;
 
-    private readonly List<PendingAdminRequest> _wishes = [];
+    private readonly List<PendingAdminRequest> _requests = [];
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<AdminInput>(Take);
-        inputs.Add<AdminResponse>(calls.Take);
+        inputs.Add<AdminInput>(Handle);
+        inputs.Add<AdminResponse>(rpc.Handle);
     }
 
-    private void Take(AdminInput inquiry)
+    private void Handle(AdminInput input)
     {
-        if (_wishes.Count == MaxWishes)
+        if (_requests.Count == MaxRequests)
         {
-            context.Answer(inquiry.Answer, new AdminOutcome(AdminResult.Overloaded, NodeId.None));
+            context.Respond(input.Completion, new AdminOutcome(AdminResult.Overloaded, NodeId.None));
             return;
         }
 
-        _wishes.Add(new PendingAdminRequest(inquiry));
+        _requests.Add(new PendingAdminRequest(input));
     }
 
     /// <summary>Ends requests that were not started in time, and those that cannot be started any more.</summary>
     public override void Tick()
     {
-        for (int i = _wishes.Count - 1; i >= 0; i--)
+        for (int i = _requests.Count - 1; i >= 0; i--)
         {
-            PendingAdminRequest wish = _wishes[i];
-            if (wish.IsUnderWay)
+            PendingAdminRequest pending = _requests[i];
+            if (pending.IsInProgress)
             {
                 continue;
             }
 
-            if (wish.DeadlineMs <= context.NowMs)
+            if (pending.DeadlineMs <= context.NowMs)
             {
-                End(wish, NotBegun(wish));
+                End(pending, NotStarted(pending));
             }
-            else if (absence.IsLong && !wish.IsRepeated && wish.Action is not RepairState)
+            else if (leaderless.HasExpired && !pending.IsRepeated && pending.Action is not RepairState)
             {
                 // Only one node can do a repair, and it knows by itself whether it can.
-                End(wish, new AdminOutcome(AdminResult.NoLeader, wish.Member));
+                End(pending, new AdminOutcome(AdminResult.NoLeader, pending.Member));
             }
         }
     }
 
     /// <summary>Starts every request that can be started.</summary>
-    public override void Push()
+    public override void Submit()
     {
-        for (int i = _wishes.Count - 1; i >= 0; i--)
+        for (int i = _requests.Count - 1; i >= 0; i--)
         {
-            if (!_wishes[i].IsUnderWay && context.NowMs >= _wishes[i].NotBeforeMs)
+            if (!_requests[i].IsInProgress && context.NowMs >= _requests[i].NotBeforeMs)
             {
-                Begin(_wishes[i]);
+                Begin(_requests[i]);
             }
         }
     }
 
     /// <summary>Stops waiting for answers from a leader that no longer leads.</summary>
-    public override void EndPass()
+    public override void EndIteration()
     {
-        for (int i = _wishes.Count - 1; i >= 0; i--)
+        for (int i = _requests.Count - 1; i >= 0; i--)
         {
-            if (_wishes[i] is { Asked: { } asked, Action: ChangeMembership } wish && asked.Term != context.Core.Term)
+            if (_requests[i] is { Sent: { } sent, Action: ChangeMembership } pending && sent.Term != context.Core.Term)
             {
-                calls.Forget(asked);
-                Repeat(wish);
+                rpc.Cancel(sent);
+                Retry(pending);
             }
         }
     }
@@ -87,102 +87,102 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer absence, 
     /// <summary>Nothing is pending any more, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
     public override void Stop()
     {
-        while (_wishes.Count > 0)
+        while (_requests.Count > 0)
         {
-            End(_wishes[0], NotBegun(_wishes[0]));
+            End(_requests[0], NotStarted(_requests[0]));
         }
     }
 
-    private static AdminOutcome NotBegun(PendingAdminRequest wish) => new(wish.IsRepeated ? AdminResult.Unknown : AdminResult.TimedOut, wish.Member);
+    private static AdminOutcome NotStarted(PendingAdminRequest pending) => new(pending.IsRepeated ? AdminResult.Unknown : AdminResult.TimedOut, pending.Member);
 
-    private void Begin(PendingAdminRequest wish)
+    private void Begin(PendingAdminRequest pending)
     {
         RaftNode core = context.Core;
-        wish.Term = core.Term;
-        if (work.IsForThisNode(wish.Action))
+        pending.Term = core.Term;
+        if (executor.IsForThisNode(pending.Action))
         {
-            wish.IsUnderWay = true;
-            work.Begin(wish.Action, wish.IsRepeated, wish.DeadlineMs, outcome => HaveEnded(wish, outcome));
+            pending.IsInProgress = true;
+            executor.Begin(pending.Action, pending.IsRepeated, pending.DeadlineMs, outcome => HandleOutcome(pending, outcome));
         }
-        else if (wish.Action is RepairState repair)
+        else if (pending.Action is RepairState repair)
         {
             // The member answers before this node's own deadline, with its progress.
-            Ask(wish, repair.Member, (wish.DeadlineMs - context.NowMs) * 3 / 4);
+            Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
         }
-        else if (!core.Leader.IsNone && core.Term > wish.LostTerm)
+        else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
         {
-            Ask(wish, core.Leader, wish.DeadlineMs - context.NowMs);
+            Send(pending, core.Leader, pending.DeadlineMs - context.NowMs);
         }
     }
 
-    private void Ask(PendingAdminRequest wish, NodeId member, long timeoutMs)
+    private void Send(PendingAdminRequest pending, NodeId member, long timeoutMs)
     {
-        AdminRequest question = new(context.Self, member, context.Core.Term, context.Ids.Next(), timeoutMs, wish.IsRepeated, wish.Action);
-        AdminOutcome unknown = new(AdminResult.Unknown, wish.Member);
-        if (calls.Ask<AdminResponse>(question, wish.DeadlineMs, answer => HaveEnded(wish, answer is null ? unknown : answer.Outcome)))
+        AdminRequest request = new(context.Self, member, context.Core.Term, context.Ids.Next(), timeoutMs, pending.IsRepeated, pending.Action);
+        AdminOutcome unknown = new(AdminResult.Unknown, pending.Member);
+        if (rpc.TrySend<AdminResponse>(request, pending.DeadlineMs, response => HandleOutcome(pending, response is null ? unknown : response.Outcome)))
         {
-            wish.IsUnderWay = true;
-            wish.Asked = question;
+            pending.IsInProgress = true;
+            pending.Sent = request;
         }
     }
 
     /// <summary>Handles an answer; null if the receiver did nothing because it does not lead.</summary>
-    private void HaveEnded(PendingAdminRequest wish, AdminOutcome? outcome)
+    private void HandleOutcome(PendingAdminRequest pending, AdminOutcome? outcome)
     {
         if (outcome is not { } known)
         {
             // Ask the next leader.
-            wish.IsUnderWay = false;
-            wish.Asked = null;
-            wish.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
+            pending.IsInProgress = false;
+            pending.Sent = null;
+            pending.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
             return;
         }
 
         // A transfer ends with its leader's term, successful or not, and is not requested twice.
-        wish.Member = known.Member;
-        if (known.Result == AdminResult.Unknown && wish.Action is ChangeMembership && wish.DeadlineMs > context.NowMs)
+        pending.Member = known.Member;
+        if (known.Result == AdminResult.Unknown && pending.Action is ChangeMembership && pending.DeadlineMs > context.NowMs)
         {
-            Repeat(wish);
+            Retry(pending);
         }
         else
         {
-            End(wish, known);
+            End(pending, known);
         }
     }
 
-    private void Repeat(PendingAdminRequest wish)
+    private void Retry(PendingAdminRequest pending)
     {
-        wish.LostTerm = wish.Term;
-        wish.IsRepeated = true;
-        wish.IsUnderWay = false;
-        wish.Asked = null;
-        wish.NotBeforeMs = context.NowMs;
+        pending.LostTerm = pending.Term;
+        pending.IsRepeated = true;
+        pending.IsInProgress = false;
+        pending.Sent = null;
+        pending.NotBeforeMs = context.NowMs;
     }
 
-    private void End(PendingAdminRequest wish, AdminOutcome outcome)
+    private void End(PendingAdminRequest pending, AdminOutcome outcome)
     {
-        _wishes.Remove(wish);
-        context.Answer(wish.Answer, outcome);
+        _requests.Remove(pending);
+        context.Respond(pending.Completion, outcome);
     }
 }
 
 /// <summary>A cluster change that a caller on this node has requested. Pump thread.</summary>
-internal sealed class PendingAdminRequest(AdminInput inquiry)
+internal sealed class PendingAdminRequest(AdminInput input)
 {
-    public AdminAction Action { get; } = inquiry.Action;
+    public AdminAction Action { get; } = input.Action;
 
-    public long DeadlineMs { get; } = inquiry.DeadlineMs;
+    public long DeadlineMs { get; } = input.DeadlineMs;
 
-    public TaskCompletionSource<AdminOutcome> Answer { get; } = inquiry.Answer;
+    public TaskCompletionSource<AdminOutcome> Completion { get; } = input.Completion;
 
     /// <summary>The member it is about, if known.</summary>
-    public NodeId Member { get; set; } = inquiry.Action is RepairState repair ? repair.Member : NodeId.None;
+    public NodeId Member { get; set; } = input.Action is RepairState repair ? repair.Member : NodeId.None;
 
     /// <summary>True while a node is carrying it out.</summary>
-    public bool IsUnderWay { get; set; }
+    public bool IsInProgress { get; set; }
 
     /// <summary>The question sent to another member; null if there is none.</summary>
-    public AdminRequest? Asked { get; set; }
+    public AdminRequest? Sent { get; set; }
 
     /// <summary>The term in which it was last started or asked for.</summary>
     public long Term { get; set; }

@@ -8,27 +8,27 @@ namespace RaftStore.Node.Membership;
 
 /// <summary>Answers questions about the cluster. If this node leads, it answers from its own data. Otherwise it asks the leader, and falls back to
 /// its own data if no answer comes in time. Pump thread.</summary>
-internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc calls) : LoopComponent
+internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : LoopComponent
 {
     /// <summary>How long to wait for the leader: two round trips on the slowest network that a cluster is likely to run on.</summary>
-    private const int AnswerMs = 500;
+    private const int TimeoutMs = 500;
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<DescribeClusterInput>(Take);
-        inputs.Add<ClusterStatusRequest>(Take);
-        inputs.Add<ClusterStatusResponse>(calls.Take);
+        inputs.Add<DescribeClusterInput>(Handle);
+        inputs.Add<ClusterStatusRequest>(Handle);
+        inputs.Add<ClusterStatusResponse>(rpc.Handle);
     }
 
-    private void Take(DescribeClusterInput inquiry)
+    private void Handle(DescribeClusterInput input)
     {
-        if (!TryAskLeader(inquiry))
+        if (!TryQueryLeader(input))
         {
-            context.Answer(inquiry.Answer, OwnView());
+            context.Respond(input.Completion, LocalView());
         }
     }
 
-    private bool TryAskLeader(DescribeClusterInput inquiry)
+    private bool TryQueryLeader(DescribeClusterInput input)
     {
         RaftNode core = context.Core;
         if (context.IsLeader || core.Leader.IsNone)
@@ -36,20 +36,20 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc calls) :
             return false;
         }
 
-        ClusterStatusRequest question = new(context.Self, core.Leader, core.Term, context.Ids.Next());
-        long deadlineMs = Math.Min(inquiry.DeadlineMs, context.NowMs + AnswerMs);
-        return calls.Ask<ClusterStatusResponse>(question, deadlineMs, answer => context.Answer(inquiry.Answer, answer?.View ?? OwnView()));
+        ClusterStatusRequest request = new(context.Self, core.Leader, core.Term, context.Ids.Next());
+        long deadlineMs = Math.Min(input.DeadlineMs, context.NowMs + TimeoutMs);
+        return rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => context.Respond(input.Completion, response?.View ?? LocalView()));
     }
 
     /// <summary>Handles another member's question. It changes nothing, so it may arrive twice.</summary>
-    private void Take(ClusterStatusRequest question)
-        => context.Outbox.Send(new ClusterStatusResponse(context.Self, question.From, context.Core.Term, question.Id, context.IsLeader ? OwnView() : null)
+    private void Handle(ClusterStatusRequest request)
+        => context.Outbox.Send(new ClusterStatusResponse(context.Self, request.From, context.Core.Term, request.Id, context.IsLeader ? LocalView() : null)
         {
             MaxRulesVersion = context.Options.MaxRulesVersion,
             MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
         });
 
-    private ClusterView OwnView()
+    private ClusterView LocalView()
     {
         RaftNode core = context.Core;
         IReadOnlyList<MemberProgress> progress = core.Progress;

@@ -7,9 +7,9 @@ namespace RaftStore.Node.Messages;
 /// <summary>A member's state hash at an applied index.</summary>
 /// <param name="State">The index and the hash.</param>
 /// <param name="HashFormat">The version of the hash; only equal versions can be compared.</param>
-/// <param name="WantsAnswer">True if the sender asks for the receiver's hash at that index.</param>
-internal sealed record StateHashReport(NodeId From, NodeId To, long Term, StateHash State, uint HashFormat, bool WantsAnswer) : Message(From, To, Term);
+/// <param name="WantsResponse">True if the sender asks for the receiver's hash at that index.</param>
+internal sealed record StateHashReport(NodeId From, NodeId To, long Term, StateHash State, uint HashFormat, bool WantsResponse) : Message(From, To, Term);
 
 /// <summary>A member with a wrong state asks the leader of that term for a snapshot.</summary>
-/// <param name="LeastIndex">The last entry that the sender has applied; it has no use for an older snapshot.</param>
-internal sealed record StateRequest(NodeId From, NodeId To, long Term, long LeastIndex) : Message(From, To, Term);
+/// <param name="MinIndex">The last entry that the sender has applied; it has no use for an older snapshot.</param>
+internal sealed record StateRequest(NodeId From, NodeId To, long Term, long MinIndex) : Message(From, To, Term);

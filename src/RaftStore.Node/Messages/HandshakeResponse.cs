@@ -92,8 +92,8 @@ public sealed record InitialClusterMember
     public string PeerAddress { get; init; } = "";
 
     /// <summary>A list in its wire format; empty for none.</summary>
-    internal static ImmutableArray<InitialClusterMember> Of(Configuration? founders) =>
-        [.. (founders?.Voters ?? []).Select(member => new InitialClusterMember { Name = member.Name, PeerAddress = member.PeerAddress })];
+    internal static ImmutableArray<InitialClusterMember> Of(Configuration? initialMembers) =>
+        [.. (initialMembers?.Voters ?? []).Select(member => new InitialClusterMember { Name = member.Name, PeerAddress = member.PeerAddress })];
 }
 
 /// <summary>Why a connection is refused.</summary>

@@ -9,7 +9,7 @@ namespace RaftStore.Node.Reads;
 
 /// <summary>Handles linearizable reads. One confirmation is under way at a time; reads that arrive meanwhile wait for the next one. A read may only use a
 /// confirmation that was requested after it arrived (thesis §6.4). Pump thread.</summary>
-internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, Applier applier) : LoopComponent
+internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
     /// <summary>Maximum number of separate groups of confirmed reads while this node catches up. After that, a new group joins the previous one and waits
     /// for the higher index.</summary>
@@ -17,13 +17,13 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
 
     private readonly List<Confirmed> _confirmed = [];
     private readonly RevisionWaiters _revisions = new(context);
-    private readonly RetryDelay _pause = new();
-    private WaiterList<ReadWaiter> _gathering = new();
-    private WaiterList<ReadWaiter> _asked = new();
-    private ReadId? _askedId;
+    private readonly RetryDelay _retryDelay = new();
+    private WaiterList<ReadWaiter> _waiting = new();
+    private WaiterList<ReadWaiter> _pending = new();
+    private ReadId? _pendingId;
 
     /// <summary>True while a confirmation is under way, so that new reads wait for the next.</summary>
-    public bool IsConfirmationUnderWay => _askedId is not null;
+    public bool IsReadIndexPending => _pendingId is not null;
 
     /// <summary>Groups of reads that wait until their index is applied.</summary>
     public int ConfirmedGroups => _confirmed.Count;
@@ -33,7 +33,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
     {
         get
         {
-            int count = _gathering.Count + _asked.Count + _revisions.Count;
+            int count = _waiting.Count + _pending.Count + _revisions.Count;
             foreach (Confirmed confirmed in _confirmed)
             {
                 count += confirmed.Reads.Count;
@@ -43,13 +43,13 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
         }
     }
 
-    public override void Listen(InputRouter inputs) => inputs.Add<ReadWaiter>(Take);
+    public override void Register(InputRouter inputs) => inputs.Add<ReadWaiter>(Handle);
 
-    private void Take(ReadWaiter read)
+    private void Handle(ReadWaiter read)
     {
         if (read.Revision > 0)
         {
-            _revisions.Take(read, applier.Store?.Current.Revision ?? 0);
+            _revisions.Handle(read, applier.Store?.Current.Revision ?? 0);
             return;
         }
 
@@ -65,21 +65,21 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
             return;
         }
 
-        if (absence.IsLong && !read.WaitsForLeader)
+        if (leaderless.HasExpired && !read.WaitsForLeader)
         {
             Finish(read, RefusalReason.NoLeader);
             return;
         }
 
         context.Deadlines.Add(read);
-        _gathering.Add(read);
+        _waiting.Add(read);
     }
 
     public override void Tick()
     {
-        foreach (ReadWaiter read in absence.GivingUp(_gathering))
+        foreach (ReadWaiter read in leaderless.ToRefuse(_waiting))
         {
-            _gathering.Remove(read);
+            _waiting.Remove(read);
             Finish(read, RefusalReason.NoLeader);
         }
 
@@ -91,7 +91,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
     }
 
     /// <summary>Asks for the next confirmation if reads are waiting and none is under way.</summary>
-    public override void Push()
+    public override void Submit()
     {
         if (context.Loading is not null)
         {
@@ -100,14 +100,14 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
         }
 
         RaftNode core = context.Core;
-        if (_askedId is not null || _gathering.Count == 0 || core.Leader.IsNone || _pause.IsOn(core, context.NowMs))
+        if (_pendingId is not null || _waiting.Count == 0 || core.Leader.IsNone || _retryDelay.IsOn(core, context.NowMs))
         {
             return;
         }
 
         ReadId id = new((long)context.Ids.Next());
-        (_asked, _gathering) = (_gathering, _asked);
-        _askedId = id;
+        (_pending, _waiting) = (_waiting, _pending);
+        _pendingId = id;
         context.Counters.ReadRounds++;
         core.ReadIndex(id);
     }
@@ -115,46 +115,46 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
     /// <summary>Handles a confirmation: its reads may be served once <paramref name="read"/>'s index is applied.</summary>
     public void IndexConfirmed(ConfirmedRead read)
     {
-        if (_askedId != read.Id)
+        if (_pendingId != read.Id)
         {
             return;
         }
 
-        _askedId = null;
+        _pendingId = null;
         if (read.Index <= applier.Last.Index)
         {
-            FinishAll(_asked, RefusalReason.None);
+            FinishAll(_pending, RefusalReason.None);
             return;
         }
 
         WaiterList<ReadWaiter> group;
         if (_confirmed.Count < MaxConfirmedGroups)
         {
-            group = _asked;
-            _asked = new WaiterList<ReadWaiter>();
+            group = _pending;
+            _pending = new WaiterList<ReadWaiter>();
             _confirmed.Add(new Confirmed(read.Index, group));
             return;
         }
 
         Confirmed last = _confirmed[^1];
         _confirmed[^1] = last with { Index = Math.Max(last.Index, read.Index) };
-        MoveAll(_asked, last.Reads);
+        MoveAll(_pending, last.Reads);
     }
 
     /// <summary>Handles a failed confirmation: its reads join the next one, which gets a new id.</summary>
     public void IndexFailed(FailedRead read)
     {
-        if (_askedId != read.Id)
+        if (_pendingId != read.Id)
         {
             return;
         }
 
-        _askedId = null;
-        _pause.Begin(context.Core, context.NowMs);
+        _pendingId = null;
+        _retryDelay.Begin(context.Core, context.NowMs);
 
         // The older reads go first.
-        MoveAll(_gathering, _asked);
-        (_asked, _gathering) = (_gathering, _asked);
+        MoveAll(_waiting, _pending);
+        (_pending, _waiting) = (_waiting, _pending);
     }
 
     public override void Applied()
@@ -191,8 +191,8 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer absence, App
     private void Refuse(RefusalReason reason)
     {
         _revisions.Refuse(reason);
-        FinishAll(_gathering, reason);
-        FinishAll(_asked, reason);
+        FinishAll(_waiting, reason);
+        FinishAll(_pending, reason);
         foreach (Confirmed confirmed in _confirmed)
         {
             FinishAll(confirmed.Reads, reason);

@@ -11,7 +11,7 @@ internal sealed class RevisionWaiters(LoopContext context)
         static (left, right) => (left.Revision, left.RevisionOrder).CompareTo((right.Revision, right.RevisionOrder))));
 
     // The lowest revision that a read is waiting for.
-    private long _leastRevision = long.MaxValue;
+    private long _minRevision = long.MaxValue;
     private long _order;
 
     /// <summary>The number of waiting reads.</summary>
@@ -19,7 +19,7 @@ internal sealed class RevisionWaiters(LoopContext context)
 
     /// <summary>Adds a read that waits for <see cref="ReadWaiter.Revision"/>.</summary>
     /// <param name="revision">The revision that readers see now.</param>
-    public void Take(ReadWaiter read, long revision)
+    public void Handle(ReadWaiter read, long revision)
     {
         if (context.Loading is not null)
         {
@@ -38,14 +38,14 @@ internal sealed class RevisionWaiters(LoopContext context)
             read.RevisionOrder = ++_order;
             context.Deadlines.Add(read);
             _waiting.Add(read);
-            _leastRevision = Math.Min(_leastRevision, read.Revision);
+            _minRevision = Math.Min(_minRevision, read.Revision);
         }
     }
 
     /// <summary>Completes the reads that waited for this revision or an earlier one, because readers can see it now.</summary>
     public void Applied(long revision)
     {
-        while (_leastRevision <= revision)
+        while (_minRevision <= revision)
         {
             ReadWaiter read = _waiting.Min!;
             Remove(read);
@@ -73,7 +73,7 @@ internal sealed class RevisionWaiters(LoopContext context)
     private void Remove(ReadWaiter read)
     {
         _waiting.Remove(read);
-        _leastRevision = _waiting.Min?.Revision ?? long.MaxValue;
+        _minRevision = _waiting.Min?.Revision ?? long.MaxValue;
     }
 
     private void Finish(ReadWaiter read, RefusalReason reason)

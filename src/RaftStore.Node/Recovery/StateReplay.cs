@@ -19,18 +19,18 @@ internal sealed class StateReplay
 
     /// <summary>Loads the newest snapshot, if there is one.</summary>
     /// <param name="snapshots">The snapshot directory.</param>
-    /// <param name="founders">The members if there is no snapshot.</param>
+    /// <param name="initialMembers">The members if there is no snapshot.</param>
     /// <param name="maxKeptBytes">Maximum bytes of applied batches to keep.</param>
     /// <param name="report">Called now and then with the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">The snapshot is damaged.</exception>
-    public StateReplay(SnapshotStore snapshots, Configuration founders, long maxKeptBytes, Action<RecoveryProgress>? report = null)
+    public StateReplay(SnapshotStore snapshots, Configuration initialMembers, long maxKeptBytes, Action<RecoveryProgress>? report = null)
     {
         _maxKeptBytes = maxKeptBytes;
         Store = snapshots.Latest is { } file ? NodeRecovery.LoadSnapshot(snapshots, file, report) : new KvStore();
         SnapshotMetadata? snapshot = snapshots.Latest?.Metadata;
         Snapshot = Base = Applied = snapshot?.LastIncluded ?? EntryId.Zero;
         BaseClusterTimeMs = snapshot?.ClusterTimeMs ?? 0;
-        BaseConfiguration = snapshot?.Configuration ?? founders;
+        BaseConfiguration = snapshot?.Configuration ?? initialMembers;
         Intake = new ReplaySink(Apply, (number, count) => report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count)));
     }
 

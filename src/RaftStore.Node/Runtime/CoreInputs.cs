@@ -17,11 +17,11 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
     /// it may need the very entries that would be refused.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<AppendEntries>(Take);
-        inputs.Add<LogFinished>(Take);
-        inputs.Add<PeerChange>(Take);
+        inputs.Add<AppendEntries>(Handle);
+        inputs.Add<LogFinished>(Handle);
+        inputs.Add<PeerChange>(Handle);
         inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
         inputs.Add<MemoryReport>(report => context.IsLowOnMemory = report.IsLow);
@@ -29,12 +29,12 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
 
     public override void Tick()
     {
-        log.LookAtSpace();
+        log.RefreshSpace();
         _core.Capacity = new Capacity(log.HasSpace, !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
 
-    private void Take(AppendEntries append)
+    private void Handle(AppendEntries append)
     {
         if (append.Batches.IsEmpty)
         {
@@ -54,7 +54,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
         _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
     }
 
-    private void Take(LogFinished finished)
+    private void Handle(LogFinished finished)
     {
         if (finished.Completion.SyncMicroseconds > 0)
         {
@@ -65,7 +65,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
         held.Persisted(finished.Completion.Token, _core.Term);
     }
 
-    private void Take(PeerChange change)
+    private void Handle(PeerChange change)
     {
         if (change.Channel == PeerChannel.Bulk)
         {

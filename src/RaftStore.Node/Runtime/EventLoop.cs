@@ -13,35 +13,35 @@ internal sealed class EventLoop
     private const int TickMs = 10;
 
     private readonly LoopContext _context;
-    private readonly LoopComponents _all;
-    private readonly LoopComponent[] _parts;
-    private readonly InputRouter _inputs;
+    private readonly LoopComponents _components;
+    private readonly LoopComponent[] _ordered;
+    private readonly InputRouter _router;
     private long _nextTickMs;
 
-    public EventLoop(LoopContext context, LoopComponents parts)
+    public EventLoop(LoopContext context, LoopComponents components)
     {
         _context = context;
-        _all = parts;
-        _parts = parts.InOrder;
+        _components = components;
+        _ordered = components.InOrder;
         _nextTickMs = context.NowMs;
-        _inputs = new InputRouter(context.Core);
-        foreach (LoopComponent part in _parts)
+        _router = new InputRouter(context.Core);
+        foreach (LoopComponent component in _ordered)
         {
-            part.Listen(_inputs);
+            component.Register(_router);
         }
     }
 
     /// <summary>The status after the last pass. Any thread may read it.</summary>
-    public NodeStatus Status => _all.Board.Status;
+    public NodeStatus Status => _components.StatusPublisher.Status;
 
     /// <summary>The state machine; null while a snapshot is being loaded. Any thread may read it.</summary>
-    public KvStore? Store => _all.Applier.Store;
+    public KvStore? Store => _components.Applier.Store;
 
     /// <summary>True if there is something to apply, so that the next pass is due at once.</summary>
-    public bool HasWork => _all.Applier.HasWork;
+    public bool HasWork => _components.Applier.HasWork;
 
     /// <summary>True while new reads have to wait for the next confirmation.</summary>
-    public bool IsReadConfirmationUnderWay => _all.Reads.IsConfirmationUnderWay;
+    public bool IsReadIndexPending => _components.Reads.IsReadIndexPending;
 
     /// <summary>On which threads callers continue.</summary>
     public ResumeMode ResumeMode
@@ -50,13 +50,13 @@ internal sealed class EventLoop
     }
 
     /// <summary>How many callers have been answered.</summary>
-    public long ResponseCount => _context.Completions.ResultsGiven;
+    public long ResponseCount => _context.Completions.ResultCount;
 
     /// <summary>The load of the queues and tables.</summary>
-    public LoopLoad Load => _all.Load;
+    public LoopLoad Load => _components.Load;
 
-    /// <inheritdoc cref="LoopComponents.MakeJob"/>
-    public JobProposer MakeJob() => _all.MakeJob();
+    /// <inheritdoc cref="LoopComponents.CreateProposer"/>
+    public JobProposer CreateProposer() => _components.CreateProposer();
 
     /// <inheritdoc cref="Replica.RunOnce"/>
     public bool Run(long nowMs, NodeClock? clock)
@@ -65,28 +65,28 @@ internal sealed class EventLoop
         bool worked = TakeInputs();
         _context.NowMs = Math.Max(_context.NowMs, clock?.NowMs ?? nowMs);
         Tick();
-        foreach (LoopComponent part in _parts)
+        foreach (LoopComponent component in _ordered)
         {
-            part.Push();
+            component.Submit();
         }
 
-        worked |= _all.Ready.CarryOut();
-        if (_all.Applier.Apply())
+        worked |= _components.Ready.Process();
+        if (_components.Applier.Apply())
         {
             worked = true;
-            foreach (LoopComponent part in _parts)
+            foreach (LoopComponent component in _ordered)
             {
-                part.Applied();
+                component.Applied();
             }
         }
 
-        foreach (LoopComponent part in _parts)
+        foreach (LoopComponent component in _ordered)
         {
-            part.EndPass();
+            component.EndIteration();
         }
 
-        _all.Board.Publish();
-        _context.EndPass();
+        _components.StatusPublisher.Publish();
+        _context.EndIteration();
         return worked || HasWork;
     }
 
@@ -94,12 +94,12 @@ internal sealed class EventLoop
     public void Stop()
     {
         TakeInputs();
-        foreach (LoopComponent part in _parts)
+        foreach (LoopComponent component in _ordered)
         {
-            part.Stop();
+            component.Stop();
         }
 
-        _context.EndPass();
+        _context.EndIteration();
     }
 
     private bool TakeInputs()
@@ -107,7 +107,7 @@ internal sealed class EventLoop
         ReadOnlySpan<object> inputs = _context.Inputs.TakeAll();
         foreach (object input in inputs)
         {
-            _inputs.Take(input);
+            _router.Dispatch(input);
         }
 
         return inputs.Length > 0;
@@ -121,9 +121,9 @@ internal sealed class EventLoop
         }
 
         _nextTickMs = _context.NowMs + TickMs;
-        foreach (LoopComponent part in _parts)
+        foreach (LoopComponent component in _ordered)
         {
-            part.Tick();
+            component.Tick();
         }
     }
 }

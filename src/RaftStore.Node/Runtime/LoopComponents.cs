@@ -20,12 +20,12 @@ internal sealed class LoopComponents
     private readonly HeldMessages _held;
     private readonly WritePath _writes;
     private readonly ReadPath _reads;
-    private readonly PeerRpc _calls;
+    private readonly PeerRpc _rpc;
 
     public LoopComponents(
         LoopContext context,
         NodeStart start,
-        (SnapshotWorker Snapshots, LogFetchWorker Backlogs) workers,
+        (SnapshotWorker Snapshots, LogFetchWorker LogFetch) workers,
         SnapshotFile? latest,
         WaiterPool<WriteWaiter> writePool)
     {
@@ -34,45 +34,45 @@ internal sealed class LoopComponents
         // Parts that others need.
         _log = new LogState(start.Log, context.Options.LogReserveBytes);
         _held = new HeldMessages(message => context.Outbox.Send(message));
-        LeaderlessTimer absence = new(context);
-        _writes = new WritePath(context, _log, absence, writePool, start.Microseconds);
+        LeaderlessTimer leaderless = new(context);
+        _writes = new WritePath(context, _log, leaderless, writePool, start.Microseconds);
         Applier = new Applier(start, context, _writes.Proposed);
-        _reads = new ReadPath(context, absence, Applier);
+        _reads = new ReadPath(context, leaderless, Applier);
         LogRetention retention = new(context, _log);
-        SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.Told);
-        SnapshotDispatcher delivery = new(context, _log, retention, snapshots, workers.Snapshots);
-        SnapshotInstaller installation = new(context, Applier, retention, snapshots, workers.Snapshots);
-        CorruptionChecker comparison = new(context, Applier);
-        StateRepair repair = new(context, comparison, (snapshots, installation), workers.Snapshots, start.Quarantine.Read());
-        _calls = new PeerRpc(context);
-        AdminExecutor admin = new(context, _calls, repair);
+        SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers);
+        SnapshotDispatcher dispatcher = new(context, _log, retention, snapshots, workers.Snapshots);
+        SnapshotInstaller installer = new(context, Applier, retention, snapshots, workers.Snapshots);
+        CorruptionChecker checker = new(context, Applier);
+        StateRepair repair = new(context, checker, (snapshots, installer), workers.Snapshots, start.Quarantine.Read());
+        _rpc = new PeerRpc(context);
+        AdminExecutor admin = new(context, _rpc, repair);
 
         // In the order in which a pass calls each method.
         InOrder =
         [
             new CoreInputs(context, _log, _held),
-            absence,
-            delivery,
+            leaderless,
+            dispatcher,
             snapshots,
-            installation,
-            _calls,
-            new ClusterStatusHandler(context, _calls),
+            installer,
+            _rpc,
+            new ClusterStatusHandler(context, _rpc),
             admin,
-            new AdminRouter(context, absence, _calls, admin),
+            new AdminRouter(context, leaderless, _rpc, admin),
             _writes,
-            new AutoCompactor(context, MakeJob(), Applier),
-            new LeaseExpirer(context, MakeJob(), Applier),
-            new RulesUpgrader(context, _calls, MakeJob()),
-            new QuotaUpdater(context, _calls, MakeJob(), Applier),
-            comparison,
+            new AutoCompactor(context, CreateProposer(), Applier),
+            new LeaseExpirer(context, CreateProposer(), Applier),
+            new RulesUpgrader(context, _rpc, CreateProposer()),
+            new QuotaUpdater(context, _rpc, CreateProposer(), Applier),
+            checker,
             _reads,
             repair,
             new Checkpointer(context, Applier, start.Log),
             new WaiterDeadlines(context, _writes, _reads),
         ];
 
-        Ready = new ReadyHandler(context, _log, _held, _reads, (delivery, installation), workers.Backlogs);
-        Board = new StatusPublisher(context, _log, repair, snapshots);
+        Ready = new ReadyHandler(context, _log, _held, _reads, (dispatcher, installer), workers.LogFetch);
+        StatusPublisher = new StatusPublisher(context, _log, repair, snapshots);
     }
 
     /// <summary>All parts, in the order in which a pass calls each method.</summary>
@@ -88,14 +88,14 @@ internal sealed class LoopComponents
     public ReadyHandler Ready { get; }
 
     /// <summary>Publishes the node's status.</summary>
-    public StatusPublisher Board { get; }
+    public StatusPublisher StatusPublisher { get; }
 
     /// <summary>The load of the queues and tables.</summary>
     public LoopLoad Load => new(
-        _log.UnderWayBytes, _held.Count, _writes.Count, _reads.Count, _reads.ConfirmedGroups, _calls.Count, _writes.RememberedSenders);
+        _log.PendingBytes, _held.Count, _writes.Count, _reads.Count, _reads.ConfirmedGroups, _rpc.Count, _writes.RememberedSenders);
 
     /// <summary>Makes the proposals of one more background job.</summary>
-    public JobProposer MakeJob() => new(_context, _log, Applier);
+    public JobProposer CreateProposer() => new(_context, _log, Applier);
 }
 
 /// <summary>The load of the pump's queues and tables, for simulations that check their limits.</summary>

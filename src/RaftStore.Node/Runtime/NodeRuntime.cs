@@ -11,38 +11,38 @@ namespace RaftStore.Node.Runtime;
 public sealed class NodeRuntime : IDisposable
 {
     /// <summary>How often the pump checks its clock when there is no input.</summary>
-    private const int PumpWaitMs = 10;
+    private const int LoopWaitMs = 10;
 
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
-    private const int HoldMs = 10;
+    private const int PollMs = 10;
 
     /// <summary>The other threads are woken when there is work. This only limits how long a bug could stay hidden.</summary>
     private const int IdleWaitMs = 1000;
 
     /// <summary>How long <see cref="Stop"/> waits for a disk that finishes nothing. A sync takes milliseconds, on a bad disk a second or two.</summary>
-    private const int DiskSilenceMs = 5000;
+    private const int DiskHangMs = 5000;
 
     [ThreadStatic]
-    private static bool _isMainThread;
+    private static bool _isEventLoopThread;
 
     private readonly Replica _replica;
     private readonly LogWriter _log;
     private readonly Action<Exception> _onFatal;
     private readonly NodeClock _clock;
-    private readonly ManualResetEventSlim _snapshotsStopped = new();
-    private readonly ThreadRoles _roster = new(static () => NodeClock.SystemMs);
-    private readonly InlinePolicy _place = new();
+    private readonly ManualResetEventSlim _workersStopped = new();
+    private readonly ThreadRoles _roles = new(static () => NodeClock.SystemMs);
+    private readonly InlinePolicy _policy = new();
     private readonly RecentClients _clients;
     private readonly IProcessTuning? _tuning;
     private readonly Thread _firstThread;
     private readonly Thread _secondThread;
     private readonly Thread _snapshotThread;
-    private readonly Thread _backlogThread;
+    private readonly Thread _logFetchThread;
     private int _isFatal;
     private int _writesFinished;
     private volatile int _logStallMs;
     private volatile bool _isStopping;
-    private volatile bool _isPumpOver;
+    private volatile bool _isLoopOver;
     private IdleCores? _cores;
     private bool _isStarted;
 
@@ -63,15 +63,15 @@ public sealed class NodeRuntime : IDisposable
         _replica.SnapshotWorker.WaitUntil = timeMs =>
         {
             long waitMs = Math.Max(0, timeMs - _clock.NowMs);
-            return !_snapshotsStopped.Wait(TimeSpan.FromMilliseconds(waitMs))
+            return !_workersStopped.Wait(TimeSpan.FromMilliseconds(waitMs))
                 ? _clock.NowMs
                 : throw new OperationCanceledException("The node is stopping; its snapshot was not finished.");
         };
         _replica.SnapshotWorker.Reclaim = tuning is null ? null : tuning.CollectGarbage;
-        _firstThread = MakeThread("raftstore-1", RunDuties);
-        _secondThread = MakeThread("raftstore-2", RunDuties);
+        _firstThread = MakeThread("raftstore-1", RunRoles);
+        _secondThread = MakeThread("raftstore-2", RunRoles);
         _snapshotThread = MakeThread("raftstore-snapshot", RunSnapshots);
-        _backlogThread = MakeThread("raftstore-backlog", RunBacklogs);
+        _logFetchThread = MakeThread("raftstore-fetch", RunLogFetches);
     }
 
     /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Lowering it releases delayed writes at once.</summary>
@@ -82,7 +82,7 @@ public sealed class NodeRuntime : IDisposable
     }
 
     /// <summary>True on a thread that runs a node's pump. Code called there must not block or take long.</summary>
-    public static bool IsEventLoopThread => _isMainThread;
+    public static bool IsEventLoopThread => _isEventLoopThread;
 
     private bool IsFatal => Volatile.Read(ref _isFatal) != 0;
 
@@ -90,11 +90,11 @@ public sealed class NodeRuntime : IDisposable
     public void Start()
     {
         _isStarted = true;
-        _cores = new IdleCores(_place, CountRequests, _tuning);
+        _cores = new IdleCores(_policy, CountRequests, _tuning);
         _firstThread.Start();
         _secondThread.Start();
         _snapshotThread.Start();
-        _backlogThread.Start();
+        _logFetchThread.Start();
     }
 
     /// <summary>About how many requests are pending. A stale read never is, because it is answered at once: for those, every fourth client counts.</summary>
@@ -120,7 +120,7 @@ public sealed class NodeRuntime : IDisposable
         StopWorkers();
         _isStopping = true;
         _replica.EndWaiting();
-        bool haveEnded = Array.TrueForAll([_firstThread, _secondThread, _snapshotThread, _backlogThread], EndsUnlessDiskHangs);
+        bool haveEnded = Array.TrueForAll([_firstThread, _secondThread, _snapshotThread, _logFetchThread], JoinUnlessDiskHangs);
         _cores!.Dispose();
         _isStarted = false;
         return haveEnded;
@@ -130,22 +130,22 @@ public sealed class NodeRuntime : IDisposable
     public void Dispose()
     {
         Stop(0);
-        _snapshotsStopped.Dispose();
+        _workersStopped.Dispose();
     }
 
-    private bool EndsUnlessDiskHangs(Thread thread)
+    private bool JoinUnlessDiskHangs(Thread thread)
     {
         // Counts waits instead of reading a clock. Otherwise, after the process was suspended, the disk would seem to hang.
         int finished = Volatile.Read(ref _writesFinished);
         int waits = 0;
-        while (thread != Thread.CurrentThread && !thread.Join(HoldMs))
+        while (thread != Thread.CurrentThread && !thread.Join(PollMs))
         {
             if (finished != Volatile.Read(ref _writesFinished))
             {
                 finished = Volatile.Read(ref _writesFinished);
                 waits = 0;
             }
-            else if (++waits > DiskSilenceMs / HoldMs)
+            else if (++waits > DiskHangMs / PollMs)
             {
                 return false;
             }
@@ -162,7 +162,7 @@ public sealed class NodeRuntime : IDisposable
         {
             run();
         }
-        catch (Exception failure) when (failure is not OperationCanceledException || !_snapshotsStopped.IsSet)
+        catch (Exception failure) when (failure is not OperationCanceledException || !_workersStopped.IsSet)
         {
             Fail(failure);
         }
@@ -172,12 +172,12 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    private void RunDuties()
+    private void RunRoles()
     {
-        _isMainThread = true;
-        for (ThreadRole duty = _roster.Await(); duty != ThreadRole.None; duty = _roster.Await())
+        _isEventLoopThread = true;
+        for (ThreadRole role = _roles.Await(); role != ThreadRole.None; role = _roles.Await())
         {
-            if (duty == ThreadRole.Log || !Pump())
+            if (role == ThreadRole.Log || !RunEventLoop())
             {
                 WriteLog();
             }
@@ -186,20 +186,20 @@ public sealed class NodeRuntime : IDisposable
 
     /// <summary>Runs the pump until the node stops. Between two passes it also writes to the log, if that is quick.</summary>
     /// <returns>False if the other thread has taken over the pump, and this one has the log.</returns>
-    private bool Pump()
+    private bool RunEventLoop()
     {
         while (!_isStopping && !IsFatal)
         {
             long startedTicks = Stopwatch.GetTimestamp();
-            _replica.ResumeMode = _place.ResumeMode;
+            _replica.ResumeMode = _policy.ResumeMode;
             _replica.RunOnce(_clock.NowMs, _clock);
-            _place.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
-            if (_log.HasWork && !WriteOrLeaveToTheOther())
+            _policy.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
+            if (_log.HasWork && !WriteOrDelegate())
             {
                 return false;
             }
 
-            _replica.WaitForInput(_replica.HasWork ? 0 : PumpWaitMs);
+            _replica.WaitForInput(_replica.HasWork ? 0 : LoopWaitMs);
         }
 
         if (!IsFatal)
@@ -208,43 +208,43 @@ public sealed class NodeRuntime : IDisposable
             _replica.AbandonWaiters();
 
             // The pump starts no more writes. The ones it has started are written and synced before the threads end.
-            _isPumpOver = true;
+            _isLoopOver = true;
             _log.Stop();
-            _roster.OfferLog();
+            _roles.OfferLog();
         }
 
-        _roster.End();
+        _roles.End();
         return true;
     }
 
     /// <returns>False if the other thread now runs the pump.</returns>
-    private bool WriteOrLeaveToTheOther()
+    private bool WriteOrDelegate()
     {
-        if (!_place.WritesOnPump || _log.HasHousekeeping)
+        if (!_policy.WritesInline || _log.HasHousekeeping)
         {
-            _roster.OfferLog();
+            _roles.OfferLog();
             return true;
         }
 
-        if (!_roster.TryBeginWriting())
+        if (!_roles.TryBeginWriting())
         {
             return true;
         }
 
         WriteOnce();
-        return _roster.EndWriting();
+        return _roles.EndWriting();
     }
 
     private void WriteLog()
     {
         while (!IsFatal)
         {
-            bool isLast = _isPumpOver;
+            bool isLast = _isLoopOver;
             while (!IsFatal && WriteOnce())
             {
             }
 
-            if (isLast || (_place.WritesOnPump && _roster.TryLeaveLog(() => _log.HasWork || _isPumpOver)))
+            if (isLast || (_policy.WritesInline && _roles.TryLeaveLog(() => _log.HasWork || _isLoopOver)))
             {
                 return;
             }
@@ -257,7 +257,7 @@ public sealed class NodeRuntime : IDisposable
     private bool WriteOnce()
     {
         // An injected delay counts as if the disk were slow, so it also affects which thread writes.
-        long heldMs = HoldLogBack();
+        long stalledMs = StallLog();
         if (_log.RunOnce() is not LogCompletion completion)
         {
             return false;
@@ -265,7 +265,7 @@ public sealed class NodeRuntime : IDisposable
 
         if (completion.SyncMicroseconds > 0)
         {
-            _place.Wrote(completion.SyncMicroseconds + (heldMs * 1000));
+            _policy.Wrote(completion.SyncMicroseconds + (stalledMs * 1000));
         }
 
         Volatile.Write(ref _writesFinished, _writesFinished + 1);
@@ -273,7 +273,7 @@ public sealed class NodeRuntime : IDisposable
         return true;
     }
 
-    private long HoldLogBack()
+    private long StallLog()
     {
         if (_logStallMs == 0)
         {
@@ -281,7 +281,7 @@ public sealed class NodeRuntime : IDisposable
         }
 
         long sinceMs = NodeClock.SystemMs;
-        while (_log.HasWork && NodeClock.SystemMs - sinceMs < _logStallMs && !_snapshotsStopped.Wait(HoldMs))
+        while (_log.HasWork && NodeClock.SystemMs - sinceMs < _logStallMs && !_workersStopped.Wait(PollMs))
         {
         }
 
@@ -291,7 +291,7 @@ public sealed class NodeRuntime : IDisposable
     private void RunSnapshots()
     {
         SnapshotWorker worker = _replica.SnapshotWorker;
-        while (!_snapshotsStopped.IsSet && !IsFatal)
+        while (!_workersStopped.IsSet && !IsFatal)
         {
             if (!worker.RunOnce(_clock.NowMs))
             {
@@ -300,10 +300,10 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    private void RunBacklogs()
+    private void RunLogFetches()
     {
         LogFetchWorker worker = _replica.LogFetchWorker;
-        while (!_snapshotsStopped.IsSet && !IsFatal)
+        while (!_workersStopped.IsSet && !IsFatal)
         {
             if (!worker.RunOnce())
             {
@@ -314,7 +314,7 @@ public sealed class NodeRuntime : IDisposable
 
     private void StopWorkers()
     {
-        _snapshotsStopped.Set();
+        _workersStopped.Set();
         _replica.SnapshotWorker.Stop();
         _replica.LogFetchWorker.Stop();
     }
@@ -331,7 +331,7 @@ public sealed class NodeRuntime : IDisposable
         StopWorkers();
         _replica.EndWaiting();
         _log.Stop();
-        _roster.End();
+        _roles.End();
         _onFatal(failure);
     }
 }

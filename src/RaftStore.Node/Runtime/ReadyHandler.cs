@@ -13,24 +13,24 @@ internal sealed class ReadyHandler(
     LogState log,
     HeldMessages held,
     ReadPath reads,
-    (SnapshotDispatcher Out, SnapshotInstaller In) snapshots,
-    LogFetchWorker backlogs)
+    (SnapshotDispatcher Dispatcher, SnapshotInstaller Installer) snapshots,
+    LogFetchWorker logFetch)
 {
     /// <summary>Carries out everything that the core has ready.</summary>
     /// <returns>True if there was anything.</returns>
-    public bool CarryOut()
+    public bool Process()
     {
         bool worked = false;
         while (context.Core.TakeReady() is { IsEmpty: false } ready)
         {
             worked = true;
-            CarryOut(ready);
+            Process(ready);
         }
 
         return worked;
     }
 
-    private void CarryOut(Ready ready)
+    private void Process(Ready ready)
     {
         // Send before writing to disk, so that the peers and this node's disk work at the same time.
         foreach (Message message in ready.Messages)
@@ -58,15 +58,15 @@ internal sealed class ReadyHandler(
             reads.IndexFailed(read);
         }
 
-        ready.LogFetchRequests.ForEach(backlogs.Enqueue);
+        ready.LogFetchRequests.ForEach(logFetch.Enqueue);
         foreach (NodeId peer in ready.SnapshotsWanted)
         {
-            snapshots.Out.Wanted(peer);
+            snapshots.Dispatcher.Wanted(peer);
         }
 
         foreach (InstallSnapshot chunk in ready.SnapshotChunks)
         {
-            snapshots.In.Take(chunk);
+            snapshots.Installer.Handle(chunk);
         }
     }
 }

@@ -23,18 +23,18 @@ public sealed class Replica
 {
     private readonly NodeOptions _options;
     private readonly InputQueue _inputs;
-    private readonly FrameDecoder _gate;
+    private readonly FrameDecoder _decoder;
     private readonly Counters _counters = new();
     private readonly WaiterPool<WriteWaiter> _writePool = new(pool => new WriteWaiter(pool));
     private readonly WaiterPool<ReadWaiter> _readPool = new(pool => new ReadWaiter(pool));
-    private readonly EventLoop _pass;
+    private readonly EventLoop _loop;
 
     /// <summary>Makes a node that has not run yet.</summary>
     public Replica(NodeOptions options, NodeStart start, IPeerTransport transport)
     {
         _options = options;
         _inputs = new InputQueue(options);
-        _gate = new FrameDecoder(options.Cluster, options.Raft.Id, options.Group);
+        _decoder = new FrameDecoder(options.Cluster, options.Raft.Id, options.Group);
         SnapshotFile? latest = start.Snapshots.Latest;
         SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs);
         LogFetchWorker = new LogFetchWorker(start.Log.Reader, _inputs);
@@ -50,23 +50,23 @@ public sealed class Replica
             Counters = _counters,
             NowMs = start.Initial.NowMs,
         };
-        _pass = new EventLoop(context, new LoopComponents(context, start, (SnapshotWorker, LogFetchWorker), latest, _writePool));
+        _loop = new EventLoop(context, new LoopComponents(context, start, (SnapshotWorker, LogFetchWorker), latest, _writePool));
     }
 
     /// <summary>Its Raft group.</summary>
     public GroupId Group => _options.Group;
 
     /// <summary>The node's status after its last run.</summary>
-    public NodeStatus Status => _pass.Status;
+    public NodeStatus Status => _loop.Status;
 
     /// <summary>The applied state; null while a snapshot is being loaded (<see cref="NodeStatus.Loading"/>).</summary>
-    public KvView? View => _pass.Store?.Current;
+    public KvView? View => _loop.Store?.Current;
 
     /// <inheritdoc cref="KvStore.MemoryBytes"/>
-    public long StoreMemoryBytes => _pass.Store?.MemoryBytes ?? 0;
+    public long StoreMemoryBytes => _loop.Store?.MemoryBytes ?? 0;
 
     /// <inheritdoc cref="KvStore.MemoryParts"/>
-    public (long UsedBytes, long ReclaimableBytes) StoreMemory => _pass.Store?.MemoryParts ?? default;
+    public (long UsedBytes, long ReclaimableBytes) StoreMemory => _loop.Store?.MemoryParts ?? default;
 
     /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the pump.</summary>
     public SnapshotWorker SnapshotWorker { get; }
@@ -82,14 +82,14 @@ public sealed class Replica
 
     /// <summary>How many writes and reads it has answered since its start, whether or not the caller has noticed. Those answered immediately are not
     /// counted. Pump thread.</summary>
-    internal long ResponseCount => _pass.ResponseCount;
+    internal long ResponseCount => _loop.ResponseCount;
 
     /// <summary>Unfinished requests from callers here and on other nodes.</summary>
     internal int Waiters => _inputs.Waiters;
 
     /// <summary>Opens a read scope on the applied state; see <see cref="KvStore.OpenReader"/>.</summary>
     /// <returns>Null while a snapshot is being loaded.</returns>
-    public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _pass.Store?.OpenReader(kind, continued);
+    public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _loop.Store?.OpenReader(kind, continued);
 
     /// <summary>Proposes a command through the leader, wherever it is. Completes when this node has applied it, or at
     /// <paramref name="deadlineMs"/>. The command must not change until then.</summary>
@@ -148,8 +148,8 @@ public sealed class Replica
     /// <summary>Asks the leader about every member. Without a leader, returns what this node knows.</summary>
     public ValueTask<ClusterView> DescribeClusterAsync(long deadlineMs)
     {
-        DescribeClusterInput inquiry = new(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
-        return new ValueTask<ClusterView>(_inputs.TryAdd(inquiry) ? inquiry.Answer.Task : Task.FromResult(LastView()));
+        DescribeClusterInput input = new(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
+        return new ValueTask<ClusterView>(_inputs.TryAdd(input) ? input.Completion.Task : Task.FromResult(LastView()));
     }
 
     /// <summary>Captures the applied state at its current index. The caller must dispose of it.</summary>
@@ -157,41 +157,41 @@ public sealed class Replica
     public ValueTask<CapturedState?> CaptureAsync()
     {
         CaptureInput capture = new(new TaskCompletionSource<CapturedState?>(TaskCreationOptions.RunContinuationsAsynchronously));
-        return _inputs.TryAdd(capture) ? new ValueTask<CapturedState?>(capture.Answer.Task) : ValueTask.FromResult<CapturedState?>(null);
+        return _inputs.TryAdd(capture) ? new ValueTask<CapturedState?>(capture.Completion.Task) : ValueTask.FromResult<CapturedState?>(null);
     }
 
     /// <summary>Changes the cluster's members through the leader, wherever it is. Completes when the change is committed and the configuration is no
     /// longer joint. If another change is under way, this one waits for it until <paramref name="deadlineMs"/>.</summary>
-    public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs) => Ask(new ChangeMembership(change), deadlineMs);
+    public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs) => SubmitAdminAction(new ChangeMembership(change), deadlineMs);
 
     /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
     /// <param name="target">The new leader; <see cref="NodeId.None"/> picks the best one.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
-    public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => Ask(new TransferLeadership(target), deadlineMs);
+    public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferLeadership(target), deadlineMs);
 
     /// <summary>Repairs the state of a quarantined member. Completes when the member serves again, or at <paramref name="deadlineMs"/> with the
     /// progress so far. The repair then continues by itself; call this again to follow it.</summary>
     /// <param name="member">The member to repair.</param>
     /// <param name="trusts">True to accept the member's state as it is, unless a majority disagrees, instead of copying the leader's.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
-    public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => Ask(new RepairState(member, trusts), deadlineMs);
+    public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairState(member, trusts), deadlineMs);
 
     /// <summary>Receives a complete frame from a peer, and decodes and checks it on the calling thread. The node keeps the memory. Each connection
     /// may use one thread at a time.</summary>
     /// <returns>What is wrong with the frame, in which case the connection must be closed; or null.</returns>
     public string? Receive(NodeId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
-        string? error = _gate.TryDecode(from, channel, frame, out Message? message) ?? FaultOf(message);
+        string? error = _decoder.TryDecode(from, channel, frame, out Message? message) ?? CheckCommands(message);
         if (error is not null)
         {
             _counters.FrameRefused();
             return error;
         }
 
-        bool isTaken = message is ForwardRequest request ? _inputs.TryAdd(request, frame.Length) : _inputs.TryAddFrame(message!, frame.Length);
-        if (!isTaken)
+        bool isQueued = message is ForwardRequest request ? _inputs.TryAdd(request, frame.Length) : _inputs.TryAddFrame(message!, frame.Length);
+        if (!isQueued)
         {
-            _counters.FrameDroppedAtGate();
+            _counters.FrameDroppedAtQueue();
         }
 
         return null;
@@ -215,10 +215,10 @@ public sealed class Replica
     public void BeginShutdown() => _inputs.Close();
 
     /// <summary>Waits until there is input or the time is up. Pump thread.</summary>
-    public bool WaitForInput(int timeoutMs) => _inputs.Wait(timeoutMs, forReads: !_pass.IsReadConfirmationUnderWay);
+    public bool WaitForInput(int timeoutMs) => _inputs.Wait(timeoutMs, forReads: !_loop.IsReadIndexPending);
 
     /// <summary>True if the last run left entries to apply, so that the next run should not wait for input. Pump thread.</summary>
-    public bool HasWork => _pass.HasWork;
+    public bool HasWork => _loop.HasWork;
 
     /// <summary>Handles every queued input and its consequences. Applies committed entries for a few milliseconds, and leaves the rest to the next runs. Pump
     /// thread.</summary>
@@ -228,16 +228,16 @@ public sealed class Replica
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost data that it had confirmed: the node must stop (exit code 3).</exception>
-    public bool RunOnce(long nowMs, NodeClock? clock = null) => _pass.Run(nowMs, clock);
+    public bool RunOnce(long nowMs, NodeClock? clock = null) => _loop.Run(nowMs, clock);
 
     /// <summary>On which threads callers continue. Pump thread.</summary>
     internal ResumeMode ResumeMode
     {
-        set => _pass.ResumeMode = value;
+        set => _loop.ResumeMode = value;
     }
 
     /// <summary>The state machine, for simulations in which applying takes time.</summary>
-    internal KvStore? Store => _pass.Store;
+    internal KvStore? Store => _loop.Store;
 
     /// <summary>The consensus core, for simulations that check its invariants between two runs.</summary>
     internal RaftNode Core { get; }
@@ -249,16 +249,16 @@ public sealed class Replica
     internal InputLoad InputLoad => _inputs.Load;
 
     /// <summary>The load of the pump's own queues and tables. Pump thread.</summary>
-    internal LoopLoad LoopLoad => _pass.Load;
+    internal LoopLoad LoopLoad => _loop.Load;
 
     /// <summary>The proposals of a background job that a test runs itself, between two passes. Pump thread.</summary>
-    internal JobProposer MakeJob() => _pass.MakeJob();
+    internal JobProposer CreateProposer() => _loop.CreateProposer();
 
     /// <summary>Ends <see cref="WaitForInput"/>, now and in future.</summary>
     internal void EndWaiting() => _inputs.Stop();
 
     /// <summary>Tells all waiting callers that the node has stopped. The pump thread's last act.</summary>
-    internal void AbandonWaiters() => _pass.Stop();
+    internal void AbandonWaiters() => _loop.Stop();
 
     private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ResumeOn resumeOn, bool waitsForLeader = false)
     {
@@ -278,11 +278,11 @@ public sealed class Replica
         return new ValueTask<RefusalReason>(refusal);
     }
 
-    private ValueTask<AdminOutcome> Ask(AdminAction action, long deadlineMs)
+    private ValueTask<AdminOutcome> SubmitAdminAction(AdminAction action, long deadlineMs)
     {
-        AdminInput inquiry = new(action, new TaskCompletionSource<AdminOutcome>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
-        return new ValueTask<AdminOutcome>(_inputs.TryAdd(inquiry)
-            ? inquiry.Answer.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
+        AdminInput input = new(action, new TaskCompletionSource<AdminOutcome>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
+        return new ValueTask<AdminOutcome>(_inputs.TryAdd(input)
+            ? input.Completion.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
     }
 
     /// <summary>What a node can say about the cluster after it has stopped, or while it is overloaded.</summary>
@@ -295,7 +295,7 @@ public sealed class Replica
     }
 
     // Refuse a command that cannot be applied here: once committed, it would stop every node.
-    private static string? FaultOf(Message? message)
+    private static string? CheckCommands(Message? message)
     {
         if (message is ForwardRequest request)
         {

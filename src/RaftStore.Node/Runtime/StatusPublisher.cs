@@ -42,7 +42,7 @@ internal sealed class StatusPublisher
             && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader() && old.FirstIndex == core.FirstIndex
             && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
             && old.FreshAsOfMs == FreshAsOfMs()
-            && old.SyncLatency == _log.SyncLatencyWindow.Summarise(_context.NowMs) && ReferenceEquals(old.Configuration, core.Configuration)
+            && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs) && ReferenceEquals(old.Configuration, core.Configuration)
             && ReferenceEquals(old.AppliedConfiguration, core.AppliedConfiguration)
             && ReferenceEquals(old.Divergence, _context.Divergence)
             && ReferenceEquals(old.Loading, _context.Loading)
@@ -78,7 +78,7 @@ internal sealed class StatusPublisher
             Configuration = core.Configuration,
             AppliedConfiguration = core.AppliedConfiguration,
             FreshAsOfMs = FreshAsOfMs(),
-            SyncLatency = _log.SyncLatencyWindow.Summarise(_context.NowMs),
+            SyncLatency = _log.SyncLatencyWindow.Summarize(_context.NowMs),
             UnappliedBytes = core.UnappliedBytes,
             LogMemoryBytes = core.LogMemoryBytes,
             StepDownReason = core.StepDownReason,

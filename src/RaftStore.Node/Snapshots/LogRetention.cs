@@ -16,7 +16,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     private long _nextReleaseMs;
 
     /// <summary>Followers that are being sent a snapshot, with its last entry.</summary>
-    public Dictionary<NodeId, long> OnTheWay { get; } = [];
+    public Dictionary<NodeId, long> InTransfer { get; } = [];
 
     /// <summary>Nothing before this entry can be read for followers, because the log is damaged on disk; 0 if it is not.</summary>
     public long DamagedBeforeIndex { get; private set; }
@@ -65,7 +65,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
 
         foreach (MemberProgress member in members)
         {
-            long has = OnTheWay.TryGetValue(member.Id, out long coming) ? coming : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
+            long has = InTransfer.TryGetValue(member.Id, out long coming) ? coming : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
             if (has >= log.BaseIndex)
             {
                 index = Math.Min(index, has);

@@ -11,21 +11,21 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     // The term in which all current transfers began.
     private long _term;
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<StateRequest>(Take);
-        inputs.Add<InstallSnapshotResponse>(Take);
-        inputs.Add<PeerChange>(Take);
-        inputs.Add<ChunkReady>(Take);
-        inputs.Add<SendEnded>(Take);
+        inputs.Add<StateRequest>(Handle);
+        inputs.Add<InstallSnapshotResponse>(Handle);
+        inputs.Add<PeerChange>(Handle);
+        inputs.Add<ChunkReady>(Handle);
+        inputs.Add<SendEnded>(Handle);
     }
 
     public override void Tick()
     {
         CancelOtherTerms();
-        if (retention.OnTheWay.Count > 0)
+        if (retention.InTransfer.Count > 0)
         {
-            worker.Poke();
+            worker.Wake();
         }
     }
 
@@ -34,33 +34,33 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
 
     /// <summary>Handles a member's request for this leader's state. The member repeats it if nothing arrives. A transfer that is under way starts
     /// again, from where the member says.</summary>
-    private void Take(StateRequest request)
+    private void Handle(StateRequest request)
     {
         bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);
-        if (isForThisLeader && scheduler.CanProvide(request.LeastIndex))
+        if (isForThisLeader && scheduler.CanProvide(request.MinIndex))
         {
-            Send(request.From, request.LeastIndex);
+            Send(request.From, request.MinIndex);
         }
     }
 
     /// <summary>Handles a follower's answer, which the core has seen too.</summary>
-    private void Take(InstallSnapshotResponse response)
+    private void Handle(InstallSnapshotResponse response)
     {
-        if (retention.OnTheWay.Count > 0 && response.Term == context.Core.Term)
+        if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)
         {
             worker.Enqueue(new ChunkAcknowledged(response));
         }
     }
 
-    private void Take(PeerChange change)
+    private void Handle(PeerChange change)
     {
-        if (change is { Channel: PeerChannel.Snapshot, IsConnected: true } && retention.OnTheWay.ContainsKey(change.Peer))
+        if (change is { Channel: PeerChannel.Snapshot, IsConnected: true } && retention.InTransfer.ContainsKey(change.Peer))
         {
             worker.Enqueue(new ResendJob(change.Peer));
         }
     }
 
-    private void Take(ChunkReady chunk)
+    private void Handle(ChunkReady chunk)
     {
         if (context.IsLeader && context.Core.Term == chunk.Term)
         {
@@ -69,10 +69,10 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         }
     }
 
-    private void Take(SendEnded ended)
+    private void Handle(SendEnded ended)
     {
         context.SnapshotTransfers.Remove(ended.Peer);
-        if (ended.Term != _term || !retention.OnTheWay.Remove(ended.Peer, out long index) || ended.Term != context.Core.Term)
+        if (ended.Term != _term || !retention.InTransfer.Remove(ended.Peer, out long index) || ended.Term != context.Core.Term)
         {
             return;
         }
@@ -86,9 +86,9 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         context.Core.SnapshotSendingEnded(ended.Peer);
     }
 
-    private void Send(NodeId peer, long leastIndex)
+    private void Send(NodeId peer, long minIndex)
     {
-        if (scheduler.Provide(leastIndex) is not { } index)
+        if (scheduler.Provide(minIndex) is not { } index)
         {
             // The core will ask for it again.
             context.Core.SnapshotSendingEnded(peer);
@@ -97,16 +97,16 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
 
         CancelOtherTerms();
         _term = context.Core.Term;
-        retention.OnTheWay[peer] = index;
-        worker.Enqueue(new SendJob(peer, _term, leastIndex));
+        retention.InTransfer[peer] = index;
+        worker.Enqueue(new SendJob(peer, _term, minIndex));
     }
 
     /// <summary>Ends transfers that began in another term, because the core no longer waits for them.</summary>
     private void CancelOtherTerms()
     {
-        if (retention.OnTheWay.Count > 0 && (!context.IsLeader || _term != context.Core.Term))
+        if (retention.InTransfer.Count > 0 && (!context.IsLeader || _term != context.Core.Term))
         {
-            retention.OnTheWay.Clear();
+            retention.InTransfer.Clear();
             context.SnapshotTransfers.Clear();
             worker.Enqueue(new CancelSends());
         }

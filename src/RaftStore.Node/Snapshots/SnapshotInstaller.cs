@@ -15,23 +15,23 @@ internal sealed class SnapshotInstaller(
 {
     /// <summary>A snapshot is useful only if it ends in this entry or a later one. This state will get as far by itself, and a file older than the newest one
     /// on disk would be deleted at once.</summary>
-    public long LeastIndex => Math.Max(applier.BegunIndex, scheduler.LatestIndex);
+    public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<ReceiveProgress>(Take);
+        inputs.Add<ReceiveProgress>(Handle);
         inputs.Add<LoadProgress>(progress => context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes });
-        inputs.Add<SnapshotLoaded>(Take);
-        inputs.Add<RefusedSnapshot>(Take);
+        inputs.Add<SnapshotLoaded>(Handle);
+        inputs.Add<RefusedSnapshot>(Handle);
     }
 
     /// <summary>Handles a chunk that the core has accepted.</summary>
-    public void Take(InstallSnapshot chunk) => worker.Enqueue(new ReceiveJob(chunk));
+    public void Handle(InstallSnapshot chunk) => worker.Enqueue(new ReceiveJob(chunk));
 
     /// <summary>Handles a complete snapshot, which is checked and durable.</summary>
-    public void Take(SnapshotReceived received)
+    public void Handle(SnapshotReceived received)
     {
-        scheduler.HaveReceived(received.Metadata);
+        scheduler.RecordLatest(received.Metadata);
 
         // A node that leads by now has all of it in its log, and needs its state.
         if (!context.IsLeader && context.Core.InstallSnapshot(received.Metadata))
@@ -50,28 +50,28 @@ internal sealed class SnapshotInstaller(
     public void Replace(SnapshotReceived received)
     {
         SnapshotMetadata snapshot = received.Metadata;
-        scheduler.HaveReceived(snapshot, replaces: true);
+        scheduler.RecordLatest(snapshot, replaces: true);
         if (!context.Core.InstallSnapshot(snapshot))
         {
             context.Core.ReplaceState(snapshot);
             if (received.Sender == context.Core.Leader)
             {
-                Answer(received.Sender, snapshot.LastIncluded, snapshot.LengthBytes);
+                Acknowledge(received.Sender, snapshot.LastIncluded, snapshot.LengthBytes);
             }
         }
 
         Load(snapshot);
     }
 
-    private void Take(ReceiveProgress progress)
+    private void Handle(ReceiveProgress progress)
     {
         if (progress.Term == context.Core.Term)
         {
-            Answer(progress.Sender, progress.LastIncluded, progress.NextOffsetBytes, progress.IsChecking);
+            Acknowledge(progress.Sender, progress.LastIncluded, progress.NextOffsetBytes, progress.IsChecking);
         }
     }
 
-    private void Take(SnapshotLoaded loaded)
+    private void Handle(SnapshotLoaded loaded)
     {
         context.Counters.SnapshotsInstalled++;
         applier.Install(loaded.Store, loaded.Metadata);
@@ -80,7 +80,7 @@ internal sealed class SnapshotInstaller(
         retention.Purge(Math.Min(scheduler.LatestIndex, applier.Last.Index));
     }
 
-    private void Take(RefusedSnapshot refused)
+    private void Handle(RefusedSnapshot refused)
     {
         context.Counters.SnapshotsRefused++;
         context.RefusedSnapshot = refused;
@@ -94,6 +94,6 @@ internal sealed class SnapshotInstaller(
         worker.Enqueue(new LoadJob(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
     }
 
-    private void Answer(NodeId sender, EntryId lastIncluded, long nextOffset, bool isChecking = false)
+    private void Acknowledge(NodeId sender, EntryId lastIncluded, long nextOffset, bool isChecking = false)
         => context.Outbox.Send(new InstallSnapshotResponse(context.Self, sender, context.Core.Term, lastIncluded, nextOffset) { IsChecking = isChecking });
 }

@@ -10,14 +10,14 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Write this state to a snapshot file.</summary>
 /// <param name="Reader">The state, captured in constant time. The saver disposes of it.</param>
 /// <param name="Metadata">Describes the state; the length is not known yet.</param>
-/// <param name="Room">What it takes from the disk, and what it frees.</param>
-internal sealed record SaveJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Room);
+/// <param name="Space">What it takes from the disk, and what it frees.</param>
+internal sealed record SaveJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Space);
 
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Peer">The follower.</param>
 /// <param name="Term">The term in which this node leads.</param>
-/// <param name="LeastIndex">An older snapshot is of no use to the follower.</param>
-internal sealed record SendJob(NodeId Peer, long Term, long LeastIndex);
+/// <param name="MinIndex">An older snapshot is of no use to the follower.</param>
+internal sealed record SendJob(NodeId Peer, long Term, long MinIndex);
 
 /// <summary>A follower has said how much of the file it has.</summary>
 internal sealed record ChunkAcknowledged(InstallSnapshotResponse Response);

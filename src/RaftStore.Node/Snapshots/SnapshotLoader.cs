@@ -8,32 +8,32 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Loads the state from a received snapshot, after the pump has dropped the old one: memory holds only one. Snapshot thread.</summary>
-internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue reports)
+internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     /// <summary>Bytes between two progress reports.</summary>
     private const long ReportBytes = 16 << 20;
 
-    private LoadJob? _order;
-    private SnapshotScan? _pass;
+    private LoadJob? _job;
+    private SnapshotScan? _scan;
     private long _reportedBytes;
 
     /// <summary>True while a state is being loaded.</summary>
-    public bool IsUnderWay => _order is not null;
+    public bool IsInProgress => _job is not null;
 
     /// <summary>Frees the old state's memory at once; may be null.</summary>
     public Action? Reclaim { get; set; }
 
     /// <summary>Starts loading.</summary>
-    public void Begin(LoadJob order)
+    public void Begin(LoadJob job)
     {
-        order.Dropped?.Dispose();
-        order = order with { Dropped = null };
+        job.Dropped?.Dispose();
+        job = job with { Dropped = null };
         Reclaim?.Invoke();
         SnapshotFile? latest = store.Latest;
-        Invariant.Check(latest?.Metadata.LastIncluded == order.Metadata.LastIncluded,
-            $"the snapshot of {order.Metadata.LastIncluded} is to be loaded, but the newest is that of {latest?.Metadata.LastIncluded}");
-        _pass = new SnapshotScan(store.OpenContent(latest!), new KvSnapshotLoader(), pieceBytes);
-        _order = order;
+        Invariant.Check(latest?.Metadata.LastIncluded == job.Metadata.LastIncluded,
+            $"the snapshot of {job.Metadata.LastIncluded} is to be loaded, but the newest is that of {latest?.Metadata.LastIncluded}");
+        _scan = new SnapshotScan(store.OpenContent(latest!), new KvSnapshotLoader(), pieceBytes);
+        _job = job;
         _reportedBytes = 0;
     }
 
@@ -42,15 +42,15 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     /// must stop.</exception>
     public void LoadNext()
     {
-        LoadJob order = _order!;
+        LoadJob job = _job!;
         try
         {
-            if (_pass!.ReadNext())
+            if (_scan!.ReadNext())
             {
-                KvStore loaded = KvStore.FromSnapshot(_pass.Loader);
-                _pass.Close();
-                (_pass, _order) = (null, null);
-                reports.AddEvent(new SnapshotLoaded(order.Metadata, loaded));
+                KvStore loaded = KvStore.FromSnapshot(_scan.Loader);
+                _scan.Close();
+                (_scan, _job) = (null, null);
+                inputs.AddEvent(new SnapshotLoaded(job.Metadata, loaded));
                 return;
             }
         }
@@ -59,10 +59,10 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
             throw new DataDirectoryException(store.PathOf(store.Latest!), -1, exception.Message);
         }
 
-        if (_pass.DoneBytes - _reportedBytes >= ReportBytes)
+        if (_scan.DoneBytes - _reportedBytes >= ReportBytes)
         {
-            _reportedBytes = _pass.DoneBytes;
-            reports.AddEvent(new LoadProgress(order.Metadata.LastIncluded, _reportedBytes));
+            _reportedBytes = _scan.DoneBytes;
+            inputs.AddEvent(new LoadProgress(job.Metadata.LastIncluded, _reportedBytes));
         }
     }
 }

@@ -8,10 +8,10 @@ namespace RaftStore.Node.Snapshots;
 
 /// <summary>Assembles a snapshot from a leader and verifies it, including the state hash, with one version in memory at a time. Only then does the
 /// file get its final name, so that one damaged on the way, or by the sender's memory, can never prevent a start. Snapshot thread.</summary>
-internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue reports)
+internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     private InstallSnapshot? _checked;
-    private SnapshotScan? _pass;
+    private SnapshotScan? _scan;
     private bool _replaces;
     private bool _isUndecided;
 
@@ -20,9 +20,9 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
-    public void Take(ReceiveJob order)
+    public void Handle(ReceiveJob job)
     {
-        InstallSnapshot chunk = order.Chunk;
+        InstallSnapshot chunk = job.Chunk;
         if (_checked is InstallSnapshot whole)
         {
             if (whole.Snapshot.LastIncluded == chunk.Snapshot.LastIncluded)
@@ -33,7 +33,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
             return;
         }
 
-        if (!order.Replaces && chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
+        if (!job.Replaces && chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
         {
             // Repeated while the snapshot is being checked. The sender is told once it is installed.
             return;
@@ -42,7 +42,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         if (store.MissingBytes(chunk.Snapshot) > 0)
         {
             // No answer: the sender repeats the chunk, and eventually gives up. A part of the file would only take space from the log.
-            reports.AddEvent(new SnapshotNeedsSpace(chunk.Snapshot.LengthBytes));
+            inputs.AddEvent(new SnapshotNeedsSpace(chunk.Snapshot.LengthBytes));
             return;
         }
 
@@ -55,7 +55,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
                 return;
             }
 
-            BeginChecking(chunk, order.Replaces);
+            BeginChecking(chunk, job.Replaces);
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
@@ -69,13 +69,13 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         InstallSnapshot whole = _checked!;
         try
         {
-            if (_pass!.ReadNext())
+            if (_scan!.ReadNext())
             {
-                _pass.Loader.Check();
+                _scan.Loader.Check();
                 EndChecking();
                 store.CompleteReceived(whole.Snapshot, _replaces);
                 _isUndecided = true;
-                reports.AddEvent(new SnapshotReceived(whole.From, whole.Term, whole.Snapshot));
+                inputs.AddEvent(new SnapshotReceived(whole.From, whole.Term, whole.Snapshot));
             }
         }
         catch (Exception damage) when (damage is DataDirectoryException or FormatException)
@@ -95,7 +95,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     {
         try
         {
-            _pass = new SnapshotScan(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
+            _scan = new SnapshotScan(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
         }
         catch (DataDirectoryException damage)
         {
@@ -109,8 +109,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 
     private void EndChecking()
     {
-        _pass?.Close();
-        _pass = null;
+        _scan?.Close();
+        _scan = null;
         _checked = null;
     }
 
@@ -119,10 +119,10 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     {
         EndChecking();
         store.DropReceived();
-        reports.AddEvent(new RefusedSnapshot(chunk.From, chunk.Snapshot.LastIncluded, (damage as DataDirectoryException)?.Diagnosis ?? damage.Message));
+        inputs.AddEvent(new RefusedSnapshot(chunk.From, chunk.Snapshot.LastIncluded, (damage as DataDirectoryException)?.Diagnosis ?? damage.Message));
         Report(chunk, 0);
     }
 
     private void Report(InstallSnapshot chunk, long nextOffset, bool isChecking = false)
-        => reports.AddEvent(new ReceiveProgress(chunk.From, chunk.Term, chunk.Snapshot.LastIncluded, nextOffset, isChecking));
+        => inputs.AddEvent(new ReceiveProgress(chunk.From, chunk.Term, chunk.Snapshot.LastIncluded, nextOffset, isChecking));
 }

@@ -12,13 +12,13 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
 
     /// <summary>Writes the file and makes it durable under its final name.</summary>
     /// <returns>Null if the disk is full; the unfinished file is deleted.</returns>
-    public SnapshotFile? Save(SaveJob order, long nowMs)
+    public SnapshotFile? Save(SaveJob job, long nowMs)
     {
         try
         {
-            using KvReader reader = order.Reader;
-            using SnapshotFileWriter writer = store.Create(order.Metadata);
-            reader.WriteSnapshot(writer, new Pacer(rate, WaitUntil, order.Room, nowMs).Progress);
+            using KvReader reader = job.Reader;
+            using SnapshotFileWriter writer = store.Create(job.Metadata);
+            reader.WriteSnapshot(writer, new Pacer(rate, WaitUntil, job.Space, nowMs).Progress);
 
             // Memory need not wait for the sync.
             reader.Dispose();
@@ -31,7 +31,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
     }
 
     /// <summary>Limits how fast one snapshot is written.</summary>
-    private sealed class Pacer(RateLimit rate, Func<long, long>? waitUntil, SnapshotSpace room, long nowMs)
+    private sealed class Pacer(RateLimit rate, Func<long, long>? waitUntil, SnapshotSpace space, long nowMs)
     {
         /// <summary>Shorter waits are added up first, because on a busy machine the thread queues for a core after each.</summary>
         private const long MinWaitMs = 20;
@@ -41,9 +41,9 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
 
         public void Progress(long bytes)
         {
-            rate.Spend(room.IsUrgent ? 0 : bytes - _spent, _nowMs);
+            rate.Spend(space.IsUrgent ? 0 : bytes - _spent, _nowMs);
             _spent = bytes;
-            room.WrittenBytes = bytes;
+            space.WrittenBytes = bytes;
             long waitMs = rate.WaitMs(_nowMs);
             if (waitMs >= MinWaitMs && waitUntil is not null)
             {

@@ -19,10 +19,10 @@ internal sealed class SnapshotScheduler : LoopComponent
 
     /// <summary>How long to keep space free for another node's snapshot after it was last refused for lack of space. The sender tries again sooner than
     /// this.</summary>
-    private const long AwaitedMs = 5_000;
+    private const long IncomingReserveMs = 5_000;
 
     /// <summary>How often the pump checks whether the next snapshot would still fit on the disk.</summary>
-    private const long LookMs = 50;
+    private const long CheckIntervalMs = 50;
 
     /// <summary>In a burst of writes, such as an import, the log may take this many times longer to replay. A snapshot would slow the burst down, and be
     /// out of date at once.</summary>
@@ -39,14 +39,14 @@ internal sealed class SnapshotScheduler : LoopComponent
     private readonly LogState _log;
     private readonly LogRetention _retention;
     private readonly SnapshotWorker _worker;
-    private readonly Configuration _told;
+    private readonly Configuration _initialMembers;
     private SaveJob? _saving;
     private long _triedBytes = long.MaxValue;
     private long _savedSteps;
-    private long _lookedSteps;
+    private long _checkedSteps;
     private long _burstEndMs = long.MinValue;
-    private long _nextLookMs;
-    private (long Bytes, long UntilMs) _awaited;
+    private long _nextCheckMs;
+    private (long Bytes, long UntilMs) _incoming;
     private long _latestBytes;
     private long _notBeforeMs = long.MinValue;
     private bool _isLatestDamaged;
@@ -58,14 +58,14 @@ internal sealed class SnapshotScheduler : LoopComponent
         LogRetention retention,
         SnapshotWorker worker,
         SnapshotFile? latest,
-        Configuration told)
+        Configuration initialMembers)
     {
         _context = context;
         _applier = applier;
         _log = log;
         _retention = retention;
         _worker = worker;
-        _told = told;
+        _initialMembers = initialMembers;
         LatestIndex = latest?.Metadata.LastIncluded.Index ?? 0;
         _latestBytes = latest?.Metadata.LengthBytes ?? 0;
     }
@@ -92,41 +92,41 @@ internal sealed class SnapshotScheduler : LoopComponent
 
     /// <summary>False in a node that joined, until it has applied an entry with the members. The members it was told when it joined belong to a later
     /// entry, and must not be in a snapshot of this one.</summary>
-    private bool KnowsMembers => !_told.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _told);
+    private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<CaptureInput>(capture => _context.Answer(capture.Answer, Capture(ReaderKind.Backup)));
-        inputs.Add<SnapshotSaved>(Take);
-        inputs.Add<SnapshotNotSaved>(Take);
-        inputs.Add<SnapshotNeedsSpace>(needs => _awaited = (needs.NeededBytes, _context.NowMs + AwaitedMs));
-        inputs.Add<DamagedSnapshot>(Take);
-        inputs.Add<DamagedLog>(Take);
+        inputs.Add<CaptureInput>(capture => _context.Respond(capture.Completion, Capture(ReaderKind.Backup)));
+        inputs.Add<SnapshotSaved>(Handle);
+        inputs.Add<SnapshotNotSaved>(Handle);
+        inputs.Add<SnapshotNeedsSpace>(needs => _incoming = (needs.NeededBytes, _context.NowMs + IncomingReserveMs));
+        inputs.Add<DamagedSnapshot>(Handle);
+        inputs.Add<DamagedLog>(Handle);
     }
 
     public override void Tick()
     {
         _retention.ReleaseWhenDue(LatestIndex);
-        _saving?.Room.IsUrgent = _applier.IsMemoryShort && _applier.Store!.HasGarbage;
+        _saving?.Space.IsUrgent = _applier.IsMemoryShort && _applier.Store!.HasGarbage;
 
         // The next store counts its steps from 0.
         _savedSteps = _applier.Store is null ? 0 : _savedSteps;
-        if (_context.NowMs >= _nextLookMs && _applier.Store is { } store)
+        if (_context.NowMs >= _nextCheckMs && _applier.Store is { } store)
         {
-            _nextLookMs = _context.NowMs + LookMs;
-            bool isBurst = (store.Steps - _lookedSteps) * (BurstWindowMs / LookMs) > _context.Options.SnapshotSteps;
-            (_lookedSteps, _burstEndMs) = (store.Steps, isBurst ? _context.NowMs + BurstPauseMs : _burstEndMs);
+            _nextCheckMs = _context.NowMs + CheckIntervalMs;
+            bool isBurst = (store.Steps - _checkedSteps) * (BurstWindowMs / CheckIntervalMs) > _context.Options.SnapshotSteps;
+            (_checkedSteps, _burstEndMs) = (store.Steps, isBurst ? _context.NowMs + BurstPauseMs : _burstEndMs);
 
             // What is accepted but not yet applied will be part of the state.
             long stateBytes = store.SnapshotBytes + _context.Core.UnappliedBytes;
-            long neededBytes = (_saving?.Room ?? RoomFor(stateBytes)).NeededBytes(stateBytes, _context.Options.LogReserveBytes);
-            _log.LeaveFree(_context.NowMs < _awaited.UntilMs ? Math.Max(neededBytes, _awaited.Bytes) : neededBytes);
+            long neededBytes = (_saving?.Space ?? SpaceFor(stateBytes)).NeededBytes(stateBytes, _context.Options.LogReserveBytes);
+            _log.LeaveFree(_context.NowMs < _incoming.UntilMs ? Math.Max(neededBytes, _incoming.Bytes) : neededBytes);
         }
     }
 
     /// <summary>Takes a snapshot if one is due. Never takes one of a state that is known to be wrong, because it would replace the log, which is
     /// right.</summary>
-    public override void EndPass()
+    public override void EndIteration()
     {
         if (_context.Divergence is null && IsDue && KnowsMembers)
         {
@@ -135,18 +135,18 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>True if <see cref="Provide"/> can take a snapshot now, or need not.</summary>
-    public bool CanProvide(long leastIndex) => leastIndex <= _applier.Last.Index && (leastIndex <= LatestIndex || _context.NowMs >= _notBeforeMs);
+    public bool CanProvide(long minIndex) => minIndex <= _applier.Last.Index && (minIndex <= LatestIndex || _context.NowMs >= _notBeforeMs);
 
     /// <summary>Makes sure that there is a snapshot up to that entry or a later one.</summary>
     /// <returns>The last entry of the existing snapshot, or of the one being taken; null if none can be taken now.</returns>
-    public long? Provide(long leastIndex)
+    public long? Provide(long minIndex)
     {
-        if (LatestIndex >= leastIndex && !IsMuchSmallerNow)
+        if (LatestIndex >= minIndex && !IsMuchSmallerNow)
         {
             return LatestIndex;
         }
 
-        if (_saving is null || _saving.Metadata.LastIncluded.Index < leastIndex)
+        if (_saving is null || _saving.Metadata.LastIncluded.Index < minIndex)
         {
             if (!KnowsMembers)
             {
@@ -161,7 +161,7 @@ internal sealed class SnapshotScheduler : LoopComponent
 
     /// <summary>Records a snapshot from another node, which is durable under its final name.</summary>
     /// <param name="replaces">True if it counts as the newest one even if the previous one reached just as far.</param>
-    public void HaveReceived(SnapshotMetadata metadata, bool replaces = false)
+    public void RecordLatest(SnapshotMetadata metadata, bool replaces = false)
     {
         if (replaces || metadata.LastIncluded.Index > LatestIndex)
         {
@@ -171,7 +171,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    private void Take(SnapshotSaved saved)
+    private void Handle(SnapshotSaved saved)
     {
         Ended(saved.Metadata);
         _context.Counters.SnapshotsTaken++;
@@ -182,17 +182,17 @@ internal sealed class SnapshotScheduler : LoopComponent
             _worker.Enqueue(new CancelOldSends());
         }
 
-        HaveReceived(saved.Metadata);
+        RecordLatest(saved.Metadata);
         _retention.Purge(LatestIndex);
     }
 
-    private void Take(SnapshotNotSaved failed)
+    private void Handle(SnapshotNotSaved failed)
     {
         Ended(failed.Metadata);
         _context.Counters.SnapshotsFailed++;
-        bool givesBack = _log.BaseIndex < LatestIndex;
-        _notBeforeMs = _context.NowMs + (givesBack ? LogRetention.ReleaseMs : RetryMs);
-        if (givesBack)
+        bool canReleaseLog = _log.BaseIndex < LatestIndex;
+        _notBeforeMs = _context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
+        if (canReleaseLog)
         {
             // The log kept for followers may have used up the space. They can get a snapshot instead, but without one of its own, this node's log only grows.
             _log.Release(LatestIndex, long.MaxValue);
@@ -200,7 +200,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>Handles damage to the newest snapshot on disk. Its content is still in memory, and is written again.</summary>
-    private void Take(DamagedSnapshot damaged)
+    private void Handle(DamagedSnapshot damaged)
     {
         _context.DamagedSnapshot = damaged;
         if (damaged.LastIncluded.Index == LatestIndex)
@@ -211,7 +211,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>Handles damage in a part of the log that is applied. A snapshot replaces it, and nothing is read from there for followers.</summary>
-    private void Take(DamagedLog damaged)
+    private void Handle(DamagedLog damaged)
     {
         _context.DamagedLog = damaged;
         _retention.Damaged(damaged, LatestIndex);
@@ -236,12 +236,12 @@ internal sealed class SnapshotScheduler : LoopComponent
 
         _triedBytes = _applier.Store!.SnapshotBytes;
         _savedSteps = _applier.Store.Steps;
-        _saving = new SaveJob(captured.Reader, captured.Metadata, RoomFor(_triedBytes));
+        _saving = new SaveJob(captured.Reader, captured.Metadata, SpaceFor(_triedBytes));
         _worker.Enqueue(_saving);
     }
 
     /// <summary>The room for a snapshot of the present state, if it takes this many bytes.</summary>
-    private SnapshotSpace RoomFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
+    private SnapshotSpace SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
     // Meanwhile a follower may have needed a newer snapshot. Then that one is still being written.
     private void Ended(SnapshotMetadata metadata)

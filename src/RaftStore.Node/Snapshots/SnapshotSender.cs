@@ -15,10 +15,10 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private const int WindowChunks = 4;
 
     /// <summary>After this much silence the follower is asked for its progress. A question costs a few hundred bytes.</summary>
-    private const long AskMs = 200;
+    private const long ProbeMs = 200;
 
     /// <summary>Each further question waits twice as long, up to this. It also bounds how late the sender hears that the snapshot is installed.</summary>
-    private const long MaxAskMs = 1_000;
+    private const long MaxProbeMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If it is alive, the core will ask for a snapshot again.</summary>
     private const long SilentMs = 30_000;
@@ -27,19 +27,19 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private const long StuckMs = 600_000;
 
     // For each question without an answer: what had been sent before it.
-    private readonly Queue<long> _questions = new();
+    private readonly Queue<long> _probes = new();
 
     private long _nextOffset;
-    private long _answeredOffset;
+    private long _ackedOffset;
     private long _heldOffset;
 
     // The most that the follower has ever had of the file. If it drops a part and receives it again, that does not count as progress.
-    private long _mostHeldOffset;
-    private long _lastAnswerMs = nowMs;
+    private long _maxHeldOffset;
+    private long _lastAckMs = nowMs;
     private long _lastProgressMs = nowMs;
-    private long _askAtMs = nowMs + AskMs;
-    private long _askDelayMs = AskMs;
-    private bool _isAsking;
+    private long _probeAtMs = nowMs + ProbeMs;
+    private long _probeDelayMs = ProbeMs;
+    private bool _isProbing;
     private bool _isResent;
     private bool _isLost;
     private bool _isChecking;
@@ -54,19 +54,19 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     public byte[] Metadata { get; } = SnapshotChunkCodec.EncodeMetadata(file.Metadata);
 
     /// <summary>Where the next chunk starts.</summary>
-    public long NextOffset => _isAsking ? _nextOffset - 1 : _nextOffset;
+    public long NextOffset => _isProbing ? _nextOffset - 1 : _nextOffset;
 
     /// <summary>The length of the next chunk in bytes.</summary>
-    public int NextBytes => _isAsking ? 1 : (int)Math.Min(chunkBytes, LengthBytes - _nextOffset);
+    public int NextBytes => _isProbing ? 1 : (int)Math.Min(chunkBytes, LengthBytes - _nextOffset);
 
     /// <summary>True if a question is due, or the window has room for another chunk.</summary>
-    public bool CanSend => _isAsking || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
+    public bool CanSend => _isProbing || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
 
     /// <summary>True if the follower dropped the complete snapshot, because it was damaged on the way, on its disk, or here.</summary>
-    public bool IsRefused => _answeredOffset == 0 && _nextOffset == LengthBytes;
+    public bool IsRefused => _ackedOffset == 0 && _nextOffset == LengthBytes;
 
     /// <summary>True if the follower dropped what it had, because it was damaged or its disk is full.</summary>
-    public bool HasToStartAgain => _answeredOffset == 0 && _mostHeldOffset > 0;
+    public bool MustRestart => _ackedOffset == 0 && _maxHeldOffset > 0;
 
     /// <summary>True once this node's own file has been read completely and found intact.</summary>
     public bool IsVerified { get; set; }
@@ -80,72 +80,72 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private long LengthBytes => File.Metadata.LengthBytes;
 
     /// <summary>True if the transfer should be abandoned.</summary>
-    public bool IsHopeless(long nowMs) => nowMs - _lastAnswerMs > SilentMs || nowMs - _lastProgressMs > StuckMs;
+    public bool HasTimedOut(long nowMs) => nowMs - _lastAckMs > SilentMs || nowMs - _lastProgressMs > StuckMs;
 
     /// <summary>Records a sent chunk.</summary>
     public void Sent(int bytes, long nowMs)
     {
-        if (_isAsking)
+        if (_isProbing)
         {
-            _questions.Enqueue(_nextOffset);
-            _askDelayMs = Math.Min(2 * _askDelayMs, MaxAskMs);
-            _isAsking = _isResent = false;
+            _probes.Enqueue(_nextOffset);
+            _probeDelayMs = Math.Min(2 * _probeDelayMs, MaxProbeMs);
+            _isProbing = _isResent = false;
         }
         else
         {
             _nextOffset += bytes;
         }
 
-        _askAtMs = nowMs + _askDelayMs;
+        _probeAtMs = nowMs + _probeDelayMs;
     }
 
     /// <summary>Records that the follower has the file up to <paramref name="offset"/>, without a gap.</summary>
     /// <param name="isChecking">True while it has the complete file but has not installed it yet.</param>
-    public void Answered(long offset, bool isChecking, long nowMs)
+    public void Acknowledged(long offset, bool isChecking, long nowMs)
     {
-        _lastAnswerMs = nowMs;
+        _lastAckMs = nowMs;
         _isChecking = isChecking;
-        _answeredOffset = Math.Min(offset, LengthBytes);
-        if (_answeredOffset > _heldOffset)
+        _ackedOffset = Math.Min(offset, LengthBytes);
+        if (_ackedOffset > _heldOffset)
         {
-            _heldOffset = _answeredOffset;
+            _heldOffset = _ackedOffset;
             _nextOffset = Math.Max(_nextOffset, _heldOffset);
-            _lastProgressMs = _heldOffset > _mostHeldOffset ? nowMs : _lastProgressMs;
-            _mostHeldOffset = Math.Max(_mostHeldOffset, _heldOffset);
-            _askDelayMs = AskMs;
-            _askAtMs = nowMs + AskMs;
+            _lastProgressMs = _heldOffset > _maxHeldOffset ? nowMs : _lastProgressMs;
+            _maxHeldOffset = Math.Max(_maxHeldOffset, _heldOffset);
+            _probeDelayMs = ProbeMs;
+            _probeAtMs = nowMs + ProbeMs;
             _isResent = false;
             return;
         }
 
         // On a slow link, a question is answered while later chunks are still on their way. Answers to chunks from before the last repetition still arrive
         // after it.
-        bool isExplained = _questions.TryDequeue(out long sentBefore) && _answeredOffset >= Math.Max(sentBefore, _heldOffset);
+        bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }
 
     /// <summary>Sends lost parts again, and asks after a silence.</summary>
-    public void GoOn(long nowMs)
+    public void Tick(long nowMs)
     {
         if (_isLost)
         {
             Resend(nowMs);
         }
-        else if (nowMs >= _askAtMs && _nextOffset > 0)
+        else if (nowMs >= _probeAtMs && _nextOffset > 0)
         {
-            _isAsking = true;
-            _askAtMs = nowMs + AskMs;
+            _isProbing = true;
+            _probeAtMs = nowMs + ProbeMs;
         }
     }
 
     /// <summary>Continues from where the follower is; it may have had to start again.</summary>
     public void Resend(long nowMs)
     {
-        _heldOffset = _answeredOffset;
-        _nextOffset = _answeredOffset;
-        _questions.Clear();
-        _isAsking = _isLost = false;
+        _heldOffset = _ackedOffset;
+        _nextOffset = _ackedOffset;
+        _probes.Clear();
+        _isProbing = _isLost = false;
         _isResent = true;
-        _askAtMs = nowMs + AskMs;
+        _probeAtMs = nowMs + ProbeMs;
     }
 }

@@ -8,7 +8,7 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Snapshot thread.</summary>
-internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, RateLimit rate, InputQueue reports)
+internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, RateLimit rate, InputQueue inputs)
 {
     private readonly List<SnapshotSender> _sends = [];
     private int _turn;
@@ -17,37 +17,37 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     public bool CanSend(long nowMs) => rate.IsOpen(nowMs) && _sends.Exists(send => send.CanSend);
 
     /// <summary>Starts sending the newest snapshot, or reports failure if the follower has no use for it.</summary>
-    public void Begin(SendJob order, long nowMs)
+    public void Begin(SendJob job, long nowMs)
     {
-        _sends.RemoveAll(send => send.Peer == order.Peer);
-        if (store.Latest is not SnapshotFile file || file.Metadata.LastIncluded.Index < order.LeastIndex)
+        _sends.RemoveAll(send => send.Peer == job.Peer);
+        if (store.Latest is not SnapshotFile file || file.Metadata.LastIncluded.Index < job.MinIndex)
         {
-            reports.AddEvent(new SendEnded(order.Peer, order.Term, IsInstalled: false));
+            inputs.AddEvent(new SendEnded(job.Peer, job.Term, IsInstalled: false));
             return;
         }
 
-        _sends.Add(new SnapshotSender(order.Peer, order.Term, file, options.SnapshotChunkBytes, nowMs));
+        _sends.Add(new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs));
     }
 
     /// <summary>Handles a follower's answer.</summary>
-    public void Take(InstallSnapshotResponse response, long nowMs)
+    public void Handle(InstallSnapshotResponse response, long nowMs)
     {
-        int place = _sends.FindIndex(send => send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded);
-        if (place < 0)
+        int index = _sends.FindIndex(send => send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded);
+        if (index < 0)
         {
             return;
         }
 
-        _sends[place].Answered(response.NextOffsetBytes, response.IsChecking, nowMs);
-        if (_sends[place].IsInstalled)
+        _sends[index].Acknowledged(response.NextOffsetBytes, response.IsChecking, nowMs);
+        if (_sends[index].IsInstalled)
         {
-            End(place, isInstalled: true);
+            End(index, isInstalled: true);
         }
-        else if (_sends[place].HasToStartAgain && IsOld(_sends[place]))
+        else if (_sends[index].MustRestart && IsOld(_sends[index]))
         {
-            End(place, isInstalled: false);
+            End(index, isInstalled: false);
         }
-        else if (_sends[place] is { IsRefused: true, IsVerified: false } refused)
+        else if (_sends[index] is { IsRefused: true, IsVerified: false } refused)
         {
             Verify(refused);
         }
@@ -68,7 +68,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         catch (DataDirectoryException damage)
         {
             store.MarkDamaged(refused.File);
-            reports.AddEvent(new DamagedSnapshot(refused.File.Metadata.LastIncluded, damage.Diagnosis));
+            inputs.AddEvent(new DamagedSnapshot(refused.File.Metadata.LastIncluded, damage.Diagnosis));
             for (int i = _sends.Count - 1; i >= 0; i--)
             {
                 if (_sends[i].File == refused.File)
@@ -93,7 +93,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     public void SnapshotWritten() => DropOldFiles();
 
     /// <summary>Gives up sending older snapshots, because the disk needs their space. The followers get the newest one.</summary>
-    public void GiveUpOld()
+    public void CancelOld()
     {
         for (int i = _sends.Count - 1; i >= 0; i--)
         {
@@ -109,8 +109,8 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     {
         for (int i = _sends.Count - 1; i >= 0; i--)
         {
-            _sends[i].GoOn(nowMs);
-            if (_sends[i].IsHopeless(nowMs))
+            _sends[i].Tick(nowMs);
+            if (_sends[i].HasTimedOut(nowMs))
             {
                 End(i, isInstalled: false);
             }
@@ -138,7 +138,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         PeerFrame frame = SnapshotChunkCodec.Encode(envelope, send.Metadata, offset, bytes, target => Read(send.File, offset, target));
         rate.Spend(bytes, nowMs);
         send.Sent(bytes, nowMs);
-        reports.AddEvent(new ChunkReady(send.Peer, send.Term, frame, send.Progress));
+        inputs.AddEvent(new ChunkReady(send.Peer, send.Term, frame, send.Progress));
     }
 
     private void Read(SnapshotFile file, long offset, Span<byte> target)
@@ -147,11 +147,11 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         Invariant.Check(read == target.Length, $"{file.FileName} ends {target.Length - read} bytes before its length of {file.Metadata.LengthBytes}");
     }
 
-    private void End(int place, bool isInstalled)
+    private void End(int index, bool isInstalled)
     {
-        SnapshotSender send = _sends[place];
-        _sends.RemoveAt(place);
-        reports.AddEvent(new SendEnded(send.Peer, send.Term, isInstalled));
+        SnapshotSender send = _sends[index];
+        _sends.RemoveAt(index);
+        inputs.AddEvent(new SendEnded(send.Peer, send.Term, isInstalled));
         DropOldFiles();
     }
 

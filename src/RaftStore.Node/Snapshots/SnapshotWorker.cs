@@ -16,30 +16,30 @@ public sealed class SnapshotWorker
     private const int PieceChunks = 16;
 
     private readonly object _gate = new();
-    private readonly Queue<object> _orders = new();
-    private readonly InputQueue _reports;
+    private readonly Queue<object> _jobs = new();
+    private readonly InputQueue _inputs;
     private readonly SnapshotSaver _saver;
     private readonly SnapshotSenders _senders;
     private readonly SnapshotReceiver _receiver;
-    private readonly SnapshotLoader _loading;
+    private readonly SnapshotLoader _loader;
     private readonly QuarantineMarker _quarantine;
     private int _waitingChunks;
-    private bool _isPoked;
+    private bool _isWoken;
     private bool _isStopped;
 
     // Whether a job can continue by itself, as of the last run. Other threads read it under the gate.
     private bool _hasJob;
 
-    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue reports)
+    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs)
     {
         _quarantine = quarantine;
-        _reports = reports;
+        _inputs = inputs;
         RateLimit rate = new(options.SnapshotBytesPerSecond);
         _saver = new SnapshotSaver(store, rate);
-        _senders = new SnapshotSenders(options, store, rate, reports);
+        _senders = new SnapshotSenders(options, store, rate, inputs);
         int pieceBytes = PieceChunks * options.SnapshotChunkBytes;
-        _receiver = new SnapshotReceiver(store, pieceBytes, reports);
-        _loading = new SnapshotLoader(store, pieceBytes, reports);
+        _receiver = new SnapshotReceiver(store, pieceBytes, inputs);
+        _loader = new SnapshotLoader(store, pieceBytes, inputs);
     }
 
     /// <summary>Chunks that wait to be written.</summary>
@@ -66,7 +66,7 @@ public sealed class SnapshotWorker
         }
     }
 
-    private bool HasWorkLocked => _orders.Count > 0 || _isPoked || _hasJob;
+    private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _hasJob;
 
     /// <summary>Blocks the calling thread until the given time, so that a snapshot is not written faster than its rate, and returns the time afterwards.
     /// If null, as in a simulation, snapshots are written at once.</summary>
@@ -78,7 +78,7 @@ public sealed class SnapshotWorker
     /// <summary>Frees the memory of a dropped state before the next one is loaded.</summary>
     internal Action? Reclaim
     {
-        set => _loading.Reclaim = value;
+        set => _loader.Reclaim = value;
     }
 
     /// <summary>Blocks until there is work, <see cref="Stop"/> is called, or the time is up.</summary>
@@ -110,11 +110,11 @@ public sealed class SnapshotWorker
     /// <exception cref="StorageException">The disk failed, and not because it is full, or a snapshot on it is damaged: the node must stop.</exception>
     public bool RunOnce(long nowMs)
     {
-        object? order = NextOrder();
-        bool worked = order is not null;
-        if (order is not null)
+        object? job = NextJob();
+        bool worked = job is not null;
+        if (job is not null)
         {
-            Carry(order, nowMs);
+            Execute(job, nowMs);
         }
         else
         {
@@ -123,7 +123,7 @@ public sealed class SnapshotWorker
 
         lock (_gate)
         {
-            _hasJob = _receiver.CanCheck || _loading.IsUnderWay || _senders.CanSend(nowMs);
+            _hasJob = _receiver.CanCheck || _loader.IsInProgress || _senders.CanSend(nowMs);
         }
 
         return worked;
@@ -131,52 +131,52 @@ public sealed class SnapshotWorker
 
     /// <summary>Queues a job from the pump.</summary>
     /// <returns>False if it was dropped because too many chunks are waiting.</returns>
-    internal bool Enqueue(object order)
+    internal bool Enqueue(object job)
     {
         lock (_gate)
         {
-            if (order is ReceiveJob && ++_waitingChunks > MaxChunks)
+            if (job is ReceiveJob && ++_waitingChunks > MaxChunks)
             {
                 _waitingChunks--;
                 return false;
             }
 
-            _orders.Enqueue(order);
+            _jobs.Enqueue(job);
             Monitor.Pulse(_gate);
             return true;
         }
     }
 
     /// <summary>Checks again what is waiting for an answer or for its rate, because time has passed.</summary>
-    internal void Poke()
+    internal void Wake()
     {
         lock (_gate)
         {
-            _isPoked = true;
+            _isWoken = true;
             Monitor.Pulse(_gate);
         }
     }
 
-    private object? NextOrder()
+    private object? NextJob()
     {
         lock (_gate)
         {
-            _isPoked = false;
-            if (!_orders.TryDequeue(out object? order))
+            _isWoken = false;
+            if (!_jobs.TryDequeue(out object? job))
             {
                 return null;
             }
 
-            _waitingChunks -= order is ReceiveJob ? 1 : 0;
-            return order;
+            _waitingChunks -= job is ReceiveJob ? 1 : 0;
+            return job;
         }
     }
 
     private bool ReadNext()
     {
-        if (_loading.IsUnderWay)
+        if (_loader.IsInProgress)
         {
-            _loading.LoadNext();
+            _loader.LoadNext();
             return true;
         }
 
@@ -194,49 +194,49 @@ public sealed class SnapshotWorker
         return true;
     }
 
-    private void Carry(object order, long nowMs)
+    private void Execute(object job, long nowMs)
     {
-        switch (order)
+        switch (job)
         {
             case SaveJob save:
                 SnapshotFile? file = _saver.Save(save, nowMs);
-                _reports.AddEvent(file is null ? new SnapshotNotSaved(save.Metadata) : new SnapshotSaved(file.Metadata));
+                _inputs.AddEvent(file is null ? new SnapshotNotSaved(save.Metadata) : new SnapshotSaved(file.Metadata));
                 _senders.SnapshotWritten();
                 break;
             case SendJob send:
                 _senders.Begin(send, nowMs);
                 break;
-            case ChunkAcknowledged answer:
-                _senders.Take(answer.Response, nowMs);
+            case ChunkAcknowledged response:
+                _senders.Handle(response.Response, nowMs);
                 break;
             case ResendJob resend:
                 _senders.Resend(resend.Peer, nowMs);
                 break;
             case CancelOldSends:
-                _senders.GiveUpOld();
+                _senders.CancelOld();
                 break;
             case CancelSends:
                 _senders.Cancel();
                 break;
             case ReceiveJob receive:
-                _receiver.Take(receive);
+                _receiver.Handle(receive);
                 break;
             case LoadJob load:
                 _receiver.Decided();
-                _loading.Begin(load);
+                _loader.Begin(load);
                 break;
             case SkipJob:
                 _receiver.Decided();
                 break;
             case MarkJob mark:
-                _reports.AddEvent(new QuarantineMarked(TryMark(mark.Note)));
+                _inputs.AddEvent(new QuarantineMarked(TryMark(mark.Note)));
                 break;
             case UnmarkJob:
                 _quarantine.Remove();
-                _reports.AddEvent(new QuarantineUnmarked());
+                _inputs.AddEvent(new QuarantineUnmarked());
                 break;
             default:
-                throw new NotSupportedException($"Unknown order {order.GetType().Name}.");
+                throw new NotSupportedException($"Unknown order {job.GetType().Name}.");
         }
     }
 

@@ -78,7 +78,7 @@ internal sealed class Applier
     public long ClusterTimeMs { get; private set; }
 
     /// <summary>The last entry that is certain to become visible. A snapshot that replaces this state must reach at least as far.</summary>
-    public long BegunIndex => _batch?.LastIndex ?? _done.Index;
+    public long StartedIndex => _batch?.LastIndex ?? _done.Index;
 
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
     public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(0, IsMemoryShort) == true);
@@ -157,7 +157,7 @@ internal sealed class Applier
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");
-        Invariant.Check(metadata.LastIncluded.Index >= BegunIndex, $"a snapshot of {metadata.LastIncluded} cannot replace the state at {BegunIndex}");
+        Invariant.Check(metadata.LastIncluded.Index >= StartedIndex, $"a snapshot of {metadata.LastIncluded} cannot replace the state at {StartedIndex}");
         Invariant.Check(store.Current.AppliedIndex == metadata.LastIncluded.Index,
             $"the snapshot of {metadata.LastIncluded} holds the state at {store.Current.AppliedIndex}");
         Use(store);

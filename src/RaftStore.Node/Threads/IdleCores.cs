@@ -8,31 +8,31 @@ internal sealed class IdleCores : IDisposable
 {
     private const int IntervalMs = 250;
 
-    private const int LooksPerJudgement = 4;
+    private const int SamplesPerUpdate = 4;
 
     /// <summary>Ticks per second in <c>/proc/stat</c>.</summary>
     private const double TicksPerSecond = 100;
 
-    private readonly InlinePolicy _place;
+    private readonly InlinePolicy _policy;
     private readonly Func<int> _requests;
     private readonly IProcessTuning? _tuning;
     private readonly Timer _timer;
-    private long _lookedAt = Stopwatch.GetTimestamp();
+    private long _sampledAt = Stopwatch.GetTimestamp();
     private double _idleSeconds = IdleSeconds();
     private double _ownSeconds = OwnSeconds();
     private double _idleCoreSeconds;
-    private double _judgedSeconds;
-    private int _looks;
+    private double _elapsedSeconds;
+    private int _samples;
 
     /// <summary>Starts measuring.</summary>
-    /// <param name="place">Told once a second.</param>
+    /// <param name="policy">Told once a second.</param>
     /// <param name="requests">Returns the number of pending requests; called on the thread pool.</param>
-    public IdleCores(InlinePolicy place, Func<int> requests, IProcessTuning? tuning)
+    public IdleCores(InlinePolicy policy, Func<int> requests, IProcessTuning? tuning)
     {
-        _place = place;
+        _policy = policy;
         _requests = requests;
         _tuning = tuning;
-        _timer = new Timer(_ => Look(), state: null, IntervalMs, Timeout.Infinite);
+        _timer = new Timer(_ => Sample(), state: null, IntervalMs, Timeout.Infinite);
     }
 
     /// <inheritdoc/>
@@ -66,10 +66,10 @@ internal sealed class IdleCores : IDisposable
 
     private static double OwnSeconds() => Environment.CpuUsage.TotalTime.TotalSeconds;
 
-    private void Look()
+    private void Sample()
     {
-        double seconds = Stopwatch.GetElapsedTime(_lookedAt).TotalSeconds;
-        _lookedAt = Stopwatch.GetTimestamp();
+        double seconds = Stopwatch.GetElapsedTime(_sampledAt).TotalSeconds;
+        _sampledAt = Stopwatch.GetTimestamp();
         double idleSeconds = IdleSeconds();
         double ownSeconds = OwnSeconds();
 
@@ -78,11 +78,11 @@ internal sealed class IdleCores : IDisposable
         (_idleSeconds, _ownSeconds) = (idleSeconds, ownSeconds);
         _tuning?.OnLoadSampled(idleCores, _requests());
         _idleCoreSeconds += idleCores * seconds;
-        _judgedSeconds += seconds;
-        if (++_looks == LooksPerJudgement)
+        _elapsedSeconds += seconds;
+        if (++_samples == SamplesPerUpdate)
         {
-            _place.Judge((long)(_judgedSeconds * 1_000_000), _idleCoreSeconds / _judgedSeconds);
-            (_looks, _idleCoreSeconds, _judgedSeconds) = (0, 0, 0);
+            _policy.Update((long)(_elapsedSeconds * 1_000_000), _idleCoreSeconds / _elapsedSeconds);
+            (_samples, _idleCoreSeconds, _elapsedSeconds) = (0, 0, 0);
         }
 
         _timer.Change(IntervalMs, Timeout.Infinite);

@@ -20,15 +20,15 @@ internal sealed class InlinePolicy
 
     private long _averageMicroseconds;
     private long _workedMicroseconds;
-    private long _judgedMicroseconds;
+    private long _workedAtUpdate;
     private volatile bool _isSlow;
-    private volatile bool _isSpread;
+    private volatile bool _isOffloading;
 
     /// <summary>True if the pump's thread writes the log.</summary>
-    public bool WritesOnPump => !_isSlow && !_isSpread;
+    public bool WritesInline => !_isSlow && !_isOffloading;
 
     /// <summary>On which threads callers continue.</summary>
-    public ResumeMode ResumeMode => _isSpread ? ResumeMode.NoneOnPump : ResumeMode.SomeOnPump;
+    public ResumeMode ResumeMode => _isOffloading ? ResumeMode.NoneInline : ResumeMode.SomeInline;
 
     /// <summary>Records the duration of a write with its sync. Called by the thread that writes the log.</summary>
     public void Wrote(long microseconds)
@@ -44,11 +44,11 @@ internal sealed class InlinePolicy
     /// <summary>Decides again, based on what happened since the last call. One thread.</summary>
     /// <param name="microseconds">The time since the last call.</param>
     /// <param name="idleCores">How many cores were idle in that time.</param>
-    public void Judge(long microseconds, double idleCores)
+    public void Update(long microseconds, double idleCores)
     {
         long worked = Interlocked.Read(ref _workedMicroseconds);
-        double share = (double)(worked - _judgedMicroseconds) / microseconds;
-        _judgedMicroseconds = worked;
-        _isSpread = _isSpread ? idleCores >= 0.5 && share >= LightShare : idleCores >= 1 && share >= FullShare;
+        double share = (double)(worked - _workedAtUpdate) / microseconds;
+        _workedAtUpdate = worked;
+        _isOffloading = _isOffloading ? idleCores >= 0.5 && share >= LightShare : idleCores >= 1 && share >= FullShare;
     }
 }

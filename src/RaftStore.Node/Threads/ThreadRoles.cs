@@ -15,11 +15,11 @@ internal sealed class ThreadRoles(Func<long> nowMs)
 
     // A plain object rather than a Lock: the idle thread waits on it.
     private readonly object _gate = new();
-    private bool _isPumpTaken;
+    private bool _isLoopTaken;
     private bool _isLogTaken;
     private bool _isLogOffered;
     private bool _isOver;
-    private long _pumpWritesSinceMs = NotWriting;
+    private long _loopWritesSinceMs = NotWriting;
 
     /// <summary>Waits until there is work for the calling thread, which has none now.</summary>
     public ThreadRole Await()
@@ -28,9 +28,9 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         {
             while (true)
             {
-                if (TakeLocked() is { } duty)
+                if (TakeLocked() is { } role)
                 {
-                    return duty;
+                    return role;
                 }
 
                 Monitor.Wait(_gate, TakeOverMs);
@@ -50,7 +50,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
             }
 
             _isLogTaken = true;
-            _pumpWritesSinceMs = nowMs();
+            _loopWritesSinceMs = nowMs();
             return true;
         }
     }
@@ -61,12 +61,12 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     {
         lock (_gate)
         {
-            if (_pumpWritesSinceMs == NotWriting)
+            if (_loopWritesSinceMs == NotWriting)
             {
                 return false;
             }
 
-            _pumpWritesSinceMs = NotWriting;
+            _loopWritesSinceMs = NotWriting;
             _isLogTaken = false;
             return true;
         }
@@ -125,16 +125,16 @@ internal sealed class ThreadRoles(Func<long> nowMs)
             return ThreadRole.None;
         }
 
-        if (!_isPumpTaken)
+        if (!_isLoopTaken)
         {
-            _isPumpTaken = true;
+            _isLoopTaken = true;
             return ThreadRole.EventLoop;
         }
 
-        if (_pumpWritesSinceMs != NotWriting && nowMs() - _pumpWritesSinceMs >= TakeOverMs)
+        if (_loopWritesSinceMs != NotWriting && nowMs() - _loopWritesSinceMs >= TakeOverMs)
         {
             // The other thread keeps the log.
-            _pumpWritesSinceMs = NotWriting;
+            _loopWritesSinceMs = NotWriting;
             return ThreadRole.EventLoop;
         }
 

@@ -7,14 +7,14 @@ namespace RaftStore.Node.Waiters;
 internal enum ResumeMode
 {
     /// <summary>All on the pump's thread, because a simulation has no other.</summary>
-    AllOnPump,
+    AllInline,
 
-    /// <summary>Those that allow it on the pump's thread, for up to <see cref="CompletionBatch.OnPumpMs"/> after a pass; all others on the thread
+    /// <summary>Those that allow it on the pump's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after a pass; all others on the thread
     /// pool.</summary>
-    SomeOnPump,
+    SomeInline,
 
     /// <summary>All on the thread pool.</summary>
-    NoneOnPump,
+    NoneInline,
 }
 
 /// <summary>Collects the callers that a pass of the pump has answered, and lets them continue after it, on the pump's thread or on the thread pool.
@@ -22,86 +22,86 @@ internal enum ResumeMode
 internal sealed class CompletionBatch
 {
     /// <summary>How long callers may run on the pump's thread after a pass. The rest go to the thread pool.</summary>
-    public const int OnPumpMs = 5;
+    public const int MaxInlineMs = 5;
 
     /// <summary>How many callers share a work item. More would save work items, but then a large batch would not be spread over all processors.</summary>
-    private const int RunLength = 64;
+    private const int WorkItemLength = 64;
 
     /// <summary>Maximum number of work items to keep for reuse.</summary>
-    private const int MaxRunsKept = 64;
+    private const int MaxPooledWorkItems = 64;
 
-    private readonly ConcurrentQueue<Run> _kept = new();
-    private readonly List<ICompletion> _onPump = [];
-    private Run? _gathering;
+    private readonly ConcurrentQueue<WorkItem> _pool = new();
+    private readonly List<ICompletion> _inline = [];
+    private WorkItem? _current;
 
     /// <summary>On which threads callers continue.</summary>
     public ResumeMode Mode { get; set; }
 
     /// <summary>Work items passed to the thread pool so far.</summary>
-    public long RunsDispatched { get; private set; }
+    public long WorkItemCount { get; private set; }
 
     /// <summary>Callers answered so far.</summary>
-    public long ResultsGiven { get; private set; }
+    public long ResultCount { get; private set; }
 
     /// <summary>Adds a result, which its caller gets at the next <see cref="Dispatch"/>.</summary>
     public void Add<TResult>(PooledCompletion<TResult> completion, TResult result)
     {
-        ResultsGiven++;
+        ResultCount++;
         completion.Result = result;
-        if (Mode == ResumeMode.AllOnPump || (Mode == ResumeMode.SomeOnPump && completion.ResumeOn == ResumeOn.EventLoop))
+        if (Mode == ResumeMode.AllInline || (Mode == ResumeMode.SomeInline && completion.ResumeOn == ResumeOn.EventLoop))
         {
-            _onPump.Add(completion);
+            _inline.Add(completion);
         }
         else
         {
-            Gather(completion);
+            AddToWorkItem(completion);
         }
     }
 
     /// <summary>Gives all callers their results.</summary>
     public void Dispatch()
     {
-        Hand();
+        Flush();
         int done = 0;
-        long startedTicks = _onPump.Count == 0 ? 0 : Stopwatch.GetTimestamp();
-        bool HasTime() => Mode == ResumeMode.AllOnPump || done == 0 || Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds < OnPumpMs;
-        for (; done < _onPump.Count && HasTime(); done++)
+        long startedTicks = _inline.Count == 0 ? 0 : Stopwatch.GetTimestamp();
+        bool HasTime() => Mode == ResumeMode.AllInline || done == 0 || Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds < MaxInlineMs;
+        for (; done < _inline.Count && HasTime(); done++)
         {
-            _onPump[done].Deliver();
+            _inline[done].Deliver();
         }
 
-        for (; done < _onPump.Count; done++)
+        for (; done < _inline.Count; done++)
         {
-            Gather(_onPump[done]);
+            AddToWorkItem(_inline[done]);
         }
 
-        _onPump.Clear();
-        Hand();
+        _inline.Clear();
+        Flush();
     }
 
-    private void Gather(ICompletion completion)
+    private void AddToWorkItem(ICompletion completion)
     {
-        Run run = _gathering ??= _kept.TryDequeue(out Run? kept) ? kept : new Run(_kept);
-        if (run.Add(completion) == RunLength)
+        WorkItem item = _current ??= _pool.TryDequeue(out WorkItem? kept) ? kept : new WorkItem(_pool);
+        if (item.Add(completion) == WorkItemLength)
         {
-            Hand();
+            Flush();
         }
     }
 
-    private void Hand()
+    private void Flush()
     {
-        if (_gathering is Run run)
+        if (_current is WorkItem item)
         {
-            _gathering = null;
-            RunsDispatched++;
-            ThreadPool.UnsafeQueueUserWorkItem(run, preferLocal: false);
+            _current = null;
+            WorkItemCount++;
+            ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false);
         }
     }
 
     /// <summary>One work item: several callers, one after the other.</summary>
-    private sealed class Run(ConcurrentQueue<Run> kept) : IThreadPoolWorkItem
+    private sealed class WorkItem(ConcurrentQueue<WorkItem> kept) : IThreadPoolWorkItem
     {
-        private readonly ICompletion?[] _completions = new ICompletion?[RunLength];
+        private readonly ICompletion?[] _completions = new ICompletion?[WorkItemLength];
         private int _count;
 
         public int Add(ICompletion completion)
@@ -120,7 +120,7 @@ internal sealed class CompletionBatch
             }
 
             _count = 0;
-            if (kept.Count < MaxRunsKept)
+            if (kept.Count < MaxPooledWorkItems)
             {
                 kept.Enqueue(this);
             }

@@ -54,9 +54,9 @@ internal sealed class ForwardDeduplicator
     public bool Remembers(long term) => _terms.Contains(term);
 
     /// <summary>Checks a command and remembers it.</summary>
-    public ForwardVerdict Judge(long term, NodeId from, ulong id)
+    public ForwardVerdict Check(long term, NodeId from, ulong id)
     {
-        bool isNew = _terms.Contains(term) && SenderOf(term, from, id >> 32).TryPass((long)(id & uint.MaxValue));
+        bool isNew = _terms.Contains(term) && SenderOf(term, from, id >> 32).TryAdd((long)(id & uint.MaxValue));
         return isNew ? ForwardVerdict.New : ForwardVerdict.MaybeDuplicate;
     }
 
@@ -92,7 +92,7 @@ internal sealed class ForwardDeduplicator
 
         public ulong Run { get; } = run;
 
-        public bool TryPass(long id)
+        public bool TryAdd(long id)
         {
             if (id <= _newest - WindowIds)
             {

@@ -8,14 +8,14 @@ namespace RaftStore.Node.Writes;
 /// refuses all others. Pump thread.</summary>
 /// <param name="context">What the pump's parts share.</param>
 /// <param name="pool">Provides the waiters.</param>
-/// <param name="replies">Sends the refusals.</param>
+/// <param name="responder">Sends the refusals.</param>
 /// <param name="accept">Receives the writes to propose.</param>
-internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter> pool, ForwardResponder replies, Action<WriteWaiter> accept)
+internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter> pool, ForwardResponder responder, Action<WriteWaiter> accept)
 {
-    private readonly ForwardDeduplicator _gate = new();
+    private readonly ForwardDeduplicator _deduplicator = new();
 
     /// <summary>Runs of members whose writes are remembered.</summary>
-    public int RememberedSenders => _gate.SenderCount;
+    public int RememberedSenders => _deduplicator.SenderCount;
 
     /// <summary>The outcome to report to the member that forwarded a write.</summary>
     public static ForwardOutcome OutcomeOf(WriteOutcome outcome) => outcome.Certainty switch
@@ -27,56 +27,56 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
     };
 
     /// <summary>Starts accepting commands for that term, because this node leads it.</summary>
-    public void Lead(long term) => _gate.Lead(term);
+    public void Lead(long term) => _deduplicator.Lead(term);
 
     /// <summary>Handles writes from another node. A node that is not a member gets no answer.</summary>
-    public void Take(ForwardInput arrival)
+    public void Handle(ForwardInput input)
     {
-        ForwardRequest request = arrival.Request;
+        ForwardRequest request = input.Request;
         bool isMember = context.Core.Knows(request.From);
         bool leadsTerm = context.IsLeader && request.Term == context.Core.Term;
-        bool isAdmitted = arrival.Refusal == RefusalReason.None;
+        bool isAdmitted = input.Refusal == RefusalReason.None;
         foreach (ForwardedCommand command in request.Commands)
         {
-            bool isNew = isMember && _gate.Judge(request.Term, request.From, command.Id) == ForwardVerdict.New;
+            bool isNew = isMember && _deduplicator.Check(request.Term, request.From, command.Id) == ForwardVerdict.New;
             if (isNew && isAdmitted && leadsTerm)
             {
                 accept(RentFor(request, command));
                 continue;
             }
 
-            GiveBack(command, isAdmitted);
+            Release(command, isAdmitted);
             if (isNew)
             {
                 // This refusal is certain, because no copy came before, and a later one will not be accepted.
-                replies.Add(request.From, command.Id, leadsTerm ? OutcomeOf(arrival.Refusal) : ForwardOutcome.NotLeader);
+                responder.Add(request.From, command.Id, leadsTerm ? OutcomeOf(input.Refusal) : ForwardOutcome.NotLeader);
             }
         }
     }
 
     /// <summary>Repeats answers that another member is missing.</summary>
-    public void Take(ForwardQuery question)
+    public void Handle(ForwardQuery query)
     {
-        if (!context.Core.Knows(question.From))
+        if (!context.Core.Knows(query.From))
         {
             return;
         }
 
-        foreach (ulong id in question.Ids)
+        foreach (ulong id in query.Ids)
         {
-            if (replies.Find(question.From, id) is null && !_gate.Remembers(question.Term))
+            if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))
             {
                 // An earlier run of this node led that term. Nobody knows any more what it did with the command.
-                replies.Note(question.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
+                responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
-            else if (replies.Find(question.From, id) is null && _gate.Judge(question.Term, question.From, id) == ForwardVerdict.New)
+            else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == ForwardVerdict.New)
             {
                 // The command was lost on its way here, and from now on no copy of it is accepted.
-                replies.Note(question.From, new ForwardedResult(id, ForwardOutcome.NotLeader, default));
+                responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.NotLeader, default));
             }
         }
 
-        replies.SendAgain(question);
+        responder.Resend(query);
     }
 
     private static ForwardOutcome OutcomeOf(RefusalReason reason) => reason switch
@@ -88,7 +88,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         _ => ForwardOutcome.NotLeader,
     };
 
-    private void GiveBack(ForwardedCommand command, bool isAdmitted)
+    private void Release(ForwardedCommand command, bool isAdmitted)
     {
         if (isAdmitted)
         {

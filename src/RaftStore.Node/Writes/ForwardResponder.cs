@@ -13,64 +13,64 @@ internal sealed class ForwardResponder(LoopContext context)
 {
     /// <summary>How many bytes to encode in one pass. Small requests can have gigabytes of results, and the pump must go on to send heartbeats. No
     /// connection would take so much at once anyway.</summary>
-    private const int MaxBytesPerPass = 64 << 20;
+    private const int MaxBytesPerIteration = 64 << 20;
 
-    private readonly List<PeerReplies> _peers = [];
-    private long _passBytes;
+    private readonly List<PeerResponses> _peers = [];
+    private long _iterationBytes;
 
     public void Add(NodeId to, ulong id, ForwardOutcome outcome, in KvResult result = default)
     {
-        ForwardedResult reply = new(id, outcome, result);
-        PeerReplies peer = PeerOf(to);
-        int bytes = ForwardCodec.BytesOf(reply);
-        if (_passBytes > MaxBytesPerPass && bytes > RecentResponses.MaxAnswerBytes)
+        ForwardedResult entry = new(id, outcome, result);
+        PeerResponses peer = PeerOf(to);
+        int bytes = ForwardCodec.BytesOf(entry);
+        if (_iterationBytes > MaxBytesPerIteration && bytes > RecentResponses.MaxResponseBytes)
         {
-            reply = new ForwardedResult(id, ForwardOutcome.Unknown, default);
-            bytes = ForwardCodec.BytesOf(reply);
+            entry = new ForwardedResult(id, ForwardOutcome.Unknown, default);
+            bytes = ForwardCodec.BytesOf(entry);
         }
 
-        _passBytes += bytes;
+        _iterationBytes += bytes;
         if (peer.Bytes > 0 && peer.Bytes + bytes > ForwardCodec.FrameBytes)
         {
             Flush(peer);
         }
 
-        peer.Results.Add(reply);
+        peer.Results.Add(entry);
         peer.Bytes += bytes;
-        peer.Recent.Add(reply);
+        peer.Recent.Add(entry);
     }
 
     /// <summary>The answer to a member's write; null if none is known.</summary>
     public ForwardedResult? Find(NodeId to, ulong id) => PeerOf(to).Recent.Find(id);
 
     /// <summary>Stores an answer without sending it, for when the member asks.</summary>
-    public void Note(NodeId to, in ForwardedResult answer) => PeerOf(to).Recent.Add(answer);
+    public void Remember(NodeId to, in ForwardedResult response) => PeerOf(to).Recent.Add(response);
 
     /// <summary>Sends the known answers to the writes that a member asks about. They go over the heartbeats' channel, because the other one may be
     /// broken or full. But "unknown" must not overtake the real answer, which may only be slow.</summary>
-    public void SendAgain(ForwardQuery question)
+    public void Resend(ForwardQuery query)
     {
-        RecentResponses recent = PeerOf(question.From).Recent;
-        List<ForwardedResult> answers = [.. question.Ids.Select(recent.Find).OfType<ForwardedResult>()];
-        foreach (ForwardedResult unknown in answers.Where(IsUnknown))
+        RecentResponses recent = PeerOf(query.From).Recent;
+        List<ForwardedResult> responses = [.. query.Ids.Select(recent.Find).OfType<ForwardedResult>()];
+        foreach (ForwardedResult unknown in responses.Where(IsUnknown))
         {
-            Add(question.From, unknown.Id, ForwardOutcome.Unknown);
+            Add(query.From, unknown.Id, ForwardOutcome.Unknown);
         }
 
-        answers.RemoveAll(IsUnknown);
-        if (answers.Count > 0)
+        responses.RemoveAll(IsUnknown);
+        if (responses.Count > 0)
         {
-            Send(question.From, PeerChannel.Control, FrameKind.ForwardQueryResponse, answers);
+            Send(query.From, PeerChannel.Control, FrameKind.ForwardQueryResponse, responses);
         }
 
-        static bool IsUnknown(ForwardedResult answer) => answer.Outcome == ForwardOutcome.Unknown;
+        static bool IsUnknown(ForwardedResult response) => response.Outcome == ForwardOutcome.Unknown;
     }
 
     /// <summary>Sends everything collected. What cannot be sent is lost until the member asks for it.</summary>
     public void Flush()
     {
-        _passBytes = 0;
-        foreach (PeerReplies peer in _peers)
+        _iterationBytes = 0;
+        foreach (PeerResponses peer in _peers)
         {
             if (peer.Bytes > 0)
             {
@@ -79,7 +79,7 @@ internal sealed class ForwardResponder(LoopContext context)
         }
     }
 
-    private void Flush(PeerReplies peer)
+    private void Flush(PeerResponses peer)
     {
         Send(peer.To, PeerChannel.Bulk, FrameKind.ForwardResponse, peer.Results);
         peer.Results.Clear();
@@ -94,9 +94,9 @@ internal sealed class ForwardResponder(LoopContext context)
         context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex));
     }
 
-    private PeerReplies PeerOf(NodeId id)
+    private PeerResponses PeerOf(NodeId id)
     {
-        foreach (PeerReplies peer in _peers)
+        foreach (PeerResponses peer in _peers)
         {
             if (peer.To == id)
             {
@@ -106,12 +106,12 @@ internal sealed class ForwardResponder(LoopContext context)
 
         // Forget members that have left.
         _peers.RemoveAll(peer => peer.Bytes == 0 && !context.Core.Knows(peer.To));
-        PeerReplies added = new(id);
+        PeerResponses added = new(id);
         _peers.Add(added);
         return added;
     }
 
-    private sealed class PeerReplies(NodeId to)
+    private sealed class PeerResponses(NodeId to)
     {
         public NodeId To { get; } = to;
 

@@ -21,24 +21,24 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     /// <summary>An answer is overdue after this many heartbeat intervals. Most arrive within one.</summary>
     private const int OverdueHeartbeats = 2;
 
-    private readonly WriteTable _underWay = new();
+    private readonly WriteTable _pending = new();
     private readonly WaiterList<WriteWaiter> _committed = new();
     private readonly List<ForwardedCommand> _frame = [];
-    private readonly RetryDelay _pause = new();
+    private readonly RetryDelay _retryDelay = new();
     private (NodeId Leader, long Term) _followed;
     private long _followedSinceMs;
-    private long _nextQuestionMs;
+    private long _nextQueryMs;
 
     private long OverdueMs => (long)OverdueHeartbeats * context.Options.Raft.HeartbeatIntervalMs;
 
     /// <summary>Writes that the leader has not answered, or that this node has not applied.</summary>
-    public int Count => _underWay.Count + _committed.Count;
+    public int Count => _pending.Count + _committed.Count;
 
     /// <summary>Forwards all waiting writes if there is a leader.</summary>
-    public void Push()
+    public void Submit()
     {
         RaftNode core = context.Core;
-        if (core.Leader.IsNone || core.Leader == context.Self || _pause.IsOn(core, context.NowMs))
+        if (core.Leader.IsNone || core.Leader == context.Self || _retryDelay.IsOn(core, context.NowMs))
         {
             return;
         }
@@ -47,28 +47,28 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         {
             if (!SendFrame(core.Leader))
             {
-                _pause.Begin(core, context.NowMs);
+                _retryDelay.Begin(core, context.NowMs);
                 return;
             }
         }
     }
 
     /// <summary>Handles the leader's answers.</summary>
-    public void Take(ForwardResponse response)
+    public void Handle(ForwardResponse response)
     {
         context.Core.LearnCommit(response, response.AppliedIndex);
         foreach (ForwardedResult result in response.Results)
         {
-            if (_underWay.Find((long)result.Id) is WriteWaiter write && write.ForwardedTo == response.From)
+            if (_pending.Find((long)result.Id) is WriteWaiter write && write.ForwardedTo == response.From)
             {
                 if (IsOverdue(write))
                 {
                     // More answers may be lost than one question could list.
-                    _nextQuestionMs = context.NowMs;
+                    _nextQueryMs = context.NowMs;
                 }
 
-                _underWay.Remove(write);
-                Answered(write, result, response.AppliedIndex);
+                _pending.Remove(write);
+                HandleResult(write, result, response.AppliedIndex);
             }
         }
 
@@ -79,11 +79,11 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     public void FinishApplied() => FinishCommitted(context.Core.AppliedIndex);
 
     /// <summary>Handles a lost or new connection: what could not be sent may be sent now.</summary>
-    public void Take(PeerChange change)
+    public void Handle(PeerChange change)
     {
         if (change is { Channel: PeerChannel.Bulk, IsConnected: true })
         {
-            _pause.End();
+            _retryDelay.End();
         }
         else if (change.Channel == PeerChannel.Bulk)
         {
@@ -94,12 +94,12 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     // The answers are lost with the connection. The writes may have been applied, or may still be.
     private void GiveUp(NodeId peer)
     {
-        for (WriteWaiter? write = _underWay.First; write is not null;)
+        for (WriteWaiter? write = _pending.First; write is not null;)
         {
             WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
             if (write.ForwardedTo == peer)
             {
-                _underWay.Remove(write);
+                _pending.Remove(write);
                 finish(write, Unknown(RefusalReason.TimedOut));
             }
 
@@ -117,7 +117,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
 
         GiveUpFormerLeaders();
-        AskForOverdue();
+        QueryOverdue();
     }
 
     /// <summary>Forgets a write.</summary>
@@ -129,7 +129,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
         else
         {
-            _underWay.Remove(write);
+            _pending.Remove(write);
         }
     }
 
@@ -137,9 +137,9 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     public void Stop()
     {
         FinishCommitted(long.MaxValue);
-        while (_underWay.First is WriteWaiter write)
+        while (_pending.First is WriteWaiter write)
         {
-            _underWay.Remove(write);
+            _pending.Remove(write);
             finish(write, Unknown(RefusalReason.ShuttingDown));
         }
     }
@@ -162,17 +162,17 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             return;
         }
 
-        while (_underWay.First is WriteWaiter write && _followed != (write.ForwardedTo, write.Term))
+        while (_pending.First is WriteWaiter write && _followed != (write.ForwardedTo, write.Term))
         {
-            _underWay.Remove(write);
+            _pending.Remove(write);
             finish(write, Unknown(RefusalReason.TimedOut));
         }
     }
 
     // Answers can be lost when a connection is replaced, and the leader may not notice. If the writes are merely slow, it does not answer this question.
-    private void AskForOverdue()
+    private void QueryOverdue()
     {
-        if (context.NowMs < _nextQuestionMs || _underWay.First is not { } oldest || !IsOverdue(oldest))
+        if (context.NowMs < _nextQueryMs || _pending.First is not { } oldest || !IsOverdue(oldest))
         {
             return;
         }
@@ -189,7 +189,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
 
         if (ids.Count > 0)
         {
-            _nextQuestionMs = context.NowMs + OverdueMs;
+            _nextQueryMs = context.NowMs + OverdueMs;
             context.Outbox.Send(new ForwardQuery(context.Self, context.Core.Leader, context.Core.Term, ids));
         }
     }
@@ -232,7 +232,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             write.ForwardedTo = leader;
             write.ForwardedMs = context.NowMs;
             write.Term = context.Core.Term;
-            _underWay.Add((long)firstId + i, write);
+            _pending.Add((long)firstId + i, write);
         }
 
         context.Counters.ForwardedWrites += _frame.Count;
@@ -240,7 +240,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         return true;
     }
 
-    private void Answered(WriteWaiter write, in ForwardedResult result, long appliedIndex)
+    private void HandleResult(WriteWaiter write, in ForwardedResult result, long appliedIndex)
     {
         switch (result.Outcome)
         {
@@ -252,7 +252,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
                 break;
             case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
                 // The write was certainly not applied, so another leader may get it at once; the same leader only after a pause.
-                _pause.Begin(context.Core, context.NowMs);
+                _retryDelay.Begin(context.Core, context.NowMs);
                 write.Stage = WriteStage.Waiting;
                 waiting.Add(write);
                 break;

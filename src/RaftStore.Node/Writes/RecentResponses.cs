@@ -8,22 +8,22 @@ internal sealed class RecentResponses
 {
     /// <summary>How many answers are kept. A member's ids are consecutive, so an answer stays until this many later ones have come: 0.4 s at 10,000
     /// writes per second, twice as long as the member waits before it asks.</summary>
-    public const int MaxAnswers = 4096;
+    public const int MaxResponses = 4096;
 
     /// <summary>Longer answers, which include a key's previous value, are not kept. If one is lost, the outcome is reported as unknown.</summary>
-    public const int MaxAnswerBytes = 2 << 10;
+    public const int MaxResponseBytes = 2 << 10;
 
-    private readonly ForwardedResult[] _answers = new ForwardedResult[MaxAnswers];
+    private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];
 
-    public RecentResponses() => Array.Fill(_answers, Unknown(ulong.MaxValue));
+    public RecentResponses() => Array.Fill(_responses, Unknown(ulong.MaxValue));
 
     /// <summary>Stores an answer.</summary>
-    public void Add(in ForwardedResult answer)
+    public void Add(in ForwardedResult response)
     {
-        ref ForwardedResult place = ref _answers[answer.Id % MaxAnswers];
-        if (!IsLater(place.Id, answer.Id))
+        ref ForwardedResult slot = ref _responses[response.Id % MaxResponses];
+        if (!IsLater(slot.Id, response.Id))
         {
-            place = ForwardCodec.BytesOf(answer) <= MaxAnswerBytes ? answer : Unknown(answer.Id);
+            slot = ForwardCodec.BytesOf(response) <= MaxResponseBytes ? response : Unknown(response.Id);
         }
     }
 
@@ -31,7 +31,7 @@ internal sealed class RecentResponses
     /// <returns>Null while the write is pending.</returns>
     public ForwardedResult? Find(ulong id)
     {
-        ForwardedResult held = _answers[id % MaxAnswers];
+        ForwardedResult held = _responses[id % MaxResponses];
         if (held.Id == id)
         {
             return held;

@@ -17,18 +17,18 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     public void Begin()
     {
         // The others can commit without this node's disk, so what waits for it is limited too. Large values count twice there.
-        _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.UnderWayBytes / 2);
+        _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;
     }
 
     /// <summary>Reserves room for one more write.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the write must be refused; null if it only has to wait for the disk.</returns>
-    public RefusalReason? TryTake(WriteWaiter write)
+    public RefusalReason? TryAdmit(WriteWaiter write)
     {
         // Commands that free space are always accepted: deletions, compactions, and settings that shorten the history.
-        bool makesRoom = !KvCommand.MayGrow(write.Command.Span);
-        if (context.IsLowOnMemory && !makesRoom)
+        bool freesSpace = !KvCommand.MayGrow(write.Command.Span);
+        if (context.IsLowOnMemory && !freesSpace)
         {
             return RefusalReason.LowOnMemory;
         }
@@ -41,18 +41,18 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         bool isAlone = _isFirst && log.IsIdle;
         long costWithIt = _logCost + LogState.CostOf(bytes);
-        bool fits = log.HasSpaceFor(isAlone ? bytes : costWithIt, makesRoom);
+        bool fits = log.HasSpaceFor(isAlone ? bytes : costWithIt, freesSpace);
         bool neverFits = !fits && isAlone && !log.IsPreallocating;
-        if (neverFits && !makesRoom)
+        if (neverFits && !freesSpace)
         {
-            log.Lacks(costWithIt);
+            log.RecordShortfall(costWithIt);
         }
 
-        if (neverFits || (!makesRoom && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
+        if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
             // If others have room, this leader is about to hand over to one of them. The node that forwarded a write should not send it again at once.
-            bool handsOver = !makesRoom && !log.HasSpace && context.Core.HasCapacityOnMajority && !context.Core.Configuration.IsSoleVoter(context.Self);
-            return !handsOver ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
+            bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority && !context.Core.Configuration.IsSoleVoter(context.Self);
+            return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
         }
 
         if (!fits)

@@ -11,26 +11,26 @@ namespace RaftStore.Node.Writes;
 internal sealed class WritePath : LoopComponent
 {
     private readonly LoopContext _context;
-    private readonly WriteAdmission _room;
-    private readonly LeaderlessTimer _absence;
-    private readonly ForwardResponder _replies;
-    private readonly ForwardHandler _intake;
+    private readonly WriteAdmission _admission;
+    private readonly LeaderlessTimer _leaderless;
+    private readonly ForwardResponder _responder;
+    private readonly ForwardHandler _forwardHandler;
     private readonly Forwarder _forwarder;
     private readonly CommitTimer? _commitTimer;
 
     // Writes not proposed or forwarded yet: from callers here and, if this node leads, from other members.
     private readonly WaiterList<WriteWaiter> _waiting = new();
-    private int _waitingOfOthers;
+    private int _waitingForwarded;
     private readonly List<WriteWaiter> _candidates = [];
     private ReadOnlyMemory<byte>[] _payloads = new ReadOnlyMemory<byte>[64];
 
-    public WritePath(LoopContext context, LogState log, LeaderlessTimer absence, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
+    public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
     {
         _context = context;
-        _room = new WriteAdmission(context, log);
-        _absence = absence;
-        _replies = new ForwardResponder(context);
-        _intake = new ForwardHandler(context, pool, _replies, TakeOfOther);
+        _admission = new WriteAdmission(context, log);
+        _leaderless = leaderless;
+        _responder = new ForwardResponder(context);
+        _forwardHandler = new ForwardHandler(context, pool, _responder, AddForwarded);
         _forwarder = new Forwarder(context, _waiting, Finish);
         _commitTimer = context.Options.Observer is { } observer ? new CommitTimer(context.Core, observer, microseconds) : null;
         Proposed = new ProposedWrites(context, Retry, Finish);
@@ -43,18 +43,18 @@ internal sealed class WritePath : LoopComponent
     public int Count => _waiting.Count + Proposed.Count + _forwarder.Count;
 
     /// <summary>Runs of members whose forwarded writes are remembered.</summary>
-    public int RememberedSenders => _intake.RememberedSenders;
+    public int RememberedSenders => _forwardHandler.RememberedSenders;
 
-    public override void Listen(InputRouter inputs)
+    public override void Register(InputRouter inputs)
     {
-        inputs.Add<WriteWaiter>(Take);
-        inputs.Add<ForwardInput>(Take);
-        inputs.Add<ForwardQuery>(_intake.Take);
-        inputs.Add<ForwardResponse>(_forwarder.Take);
-        inputs.Add<PeerChange>(_forwarder.Take);
+        inputs.Add<WriteWaiter>(Handle);
+        inputs.Add<ForwardInput>(Handle);
+        inputs.Add<ForwardQuery>(_forwardHandler.Handle);
+        inputs.Add<ForwardResponse>(_forwarder.Handle);
+        inputs.Add<PeerChange>(_forwarder.Handle);
     }
 
-    private void Take(WriteWaiter write)
+    private void Handle(WriteWaiter write)
     {
         if (write.DeadlineMs <= _context.NowMs)
         {
@@ -68,7 +68,7 @@ internal sealed class WritePath : LoopComponent
             return;
         }
 
-        if (_absence.IsLong && !write.WaitsForLeader)
+        if (_leaderless.HasExpired && !write.WaitsForLeader)
         {
             Finish(write, WriteCertainty.NotApplied, _context.Core.Leader.IsNone ? RefusalReason.NoLeader : RefusalReason.TimedOut);
             return;
@@ -79,23 +79,23 @@ internal sealed class WritePath : LoopComponent
         _waiting.Add(write);
     }
 
-    private void Take(ForwardInput arrival)
+    private void Handle(ForwardInput input)
     {
         if (_context.IsLeader)
         {
-            _intake.Lead(_context.Core.Term);
+            _forwardHandler.Lead(_context.Core.Term);
         }
 
-        _intake.Take(arrival);
+        _forwardHandler.Handle(input);
     }
 
     /// <summary>Proposes or forwards all waiting writes at once.</summary>
-    public override void Push()
+    public override void Submit()
     {
         _commitTimer?.ReportCommitted();
         if (_context.IsLeader)
         {
-            _intake.Lead(_context.Core.Term);
+            _forwardHandler.Lead(_context.Core.Term);
             if (_waiting.Count > 0)
             {
                 Propose();
@@ -104,8 +104,8 @@ internal sealed class WritePath : LoopComponent
             return;
         }
 
-        RefuseOthers();
-        _forwarder.Push();
+        RefuseForwarded();
+        _forwarder.Submit();
     }
 
     /// <summary>Handles a write that timed out; the wheel has already removed it.</summary>
@@ -121,7 +121,7 @@ internal sealed class WritePath : LoopComponent
         switch (write.Stage)
         {
             case WriteStage.Waiting:
-                TakeOut(write);
+                RemoveWaiting(write);
                 Finish(write, WriteCertainty.NotApplied, RefusalReason.NoLeader);
                 break;
             case WriteStage.Proposed:
@@ -139,7 +139,7 @@ internal sealed class WritePath : LoopComponent
     public override void Tick()
     {
         _forwarder.Tick();
-        foreach (WriteWaiter write in _absence.GivingUp(_waiting))
+        foreach (WriteWaiter write in _leaderless.ToRefuse(_waiting))
         {
             Refuse(write, RefusalReason.NoLeader);
         }
@@ -148,7 +148,7 @@ internal sealed class WritePath : LoopComponent
     public override void Applied() => _forwarder.FinishApplied();
 
     /// <summary>Sends other members the answers from this pass.</summary>
-    public override void EndPass() => _replies.Flush();
+    public override void EndIteration() => _responder.Flush();
 
     public override void Stop()
     {
@@ -159,7 +159,7 @@ internal sealed class WritePath : LoopComponent
         }
 
         _forwarder.Stop();
-        _replies.Flush();
+        _responder.Flush();
     }
 
     private void Propose()
@@ -189,9 +189,9 @@ internal sealed class WritePath : LoopComponent
                 _commitTimer?.Proposed(new EntryId(result.FirstIndex + count - 1, result.Term));
             }
 
-            for (int place = 0; place < count; place++)
+            for (int index = 0; index < count; index++)
             {
-                HaveProposed(_candidates[first + place], result, place);
+                HandleProposeResult(_candidates[first + index], result, index);
             }
 
             first += count;
@@ -216,12 +216,12 @@ internal sealed class WritePath : LoopComponent
     /// <summary>Takes the waiting writes for which there is room, in order of arrival. Those that only have to wait for the disk keep waiting.</summary>
     private void Gather()
     {
-        _room.Begin();
-        while (_waiting.First is WriteWaiter write && _room.TryTake(write) is RefusalReason reason)
+        _admission.Begin();
+        while (_waiting.First is WriteWaiter write && _admission.TryAdmit(write) is RefusalReason reason)
         {
             if (reason == RefusalReason.None)
             {
-                TakeOut(write);
+                RemoveWaiting(write);
                 _candidates.Add(write);
             }
             else
@@ -232,9 +232,9 @@ internal sealed class WritePath : LoopComponent
     }
 
     /// <summary>Refuses writes from other members, because this node does not lead and a write is never forwarded twice.</summary>
-    private void RefuseOthers()
+    private void RefuseForwarded()
     {
-        for (WriteWaiter? write = _waiting.First; write is not null && _waitingOfOthers > 0;)
+        for (WriteWaiter? write = _waiting.First; write is not null && _waitingForwarded > 0;)
         {
             WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
             if (!write.IsLocal)
@@ -246,26 +246,26 @@ internal sealed class WritePath : LoopComponent
         }
     }
 
-    private void TakeOfOther(WriteWaiter write)
+    private void AddForwarded(WriteWaiter write)
     {
         _context.Deadlines.Add(write);
         _waiting.Add(write);
-        _waitingOfOthers++;
+        _waitingForwarded++;
     }
 
     private void Refuse(WriteWaiter write, RefusalReason reason)
     {
-        TakeOut(write);
+        RemoveWaiting(write);
         Finish(write, WriteCertainty.NotApplied, reason);
     }
 
-    private void TakeOut(WriteWaiter write)
+    private void RemoveWaiting(WriteWaiter write)
     {
         _waiting.Remove(write);
-        _waitingOfOthers -= write.IsLocal ? 0 : 1;
+        _waitingForwarded -= write.IsLocal ? 0 : 1;
     }
 
-    private void HaveProposed(WriteWaiter write, ProposeResult result, int place)
+    private void HandleProposeResult(WriteWaiter write, ProposeResult result, int index)
     {
         switch (result.Status)
         {
@@ -274,7 +274,7 @@ internal sealed class WritePath : LoopComponent
                 _context.Counters.ForwardedWritesServed += write.IsLocal ? 0 : 1;
                 _context.ReleaseBytes(write);
                 write.Term = result.Term;
-                Proposed.Add(result.FirstIndex + place, write);
+                Proposed.Add(result.FirstIndex + index, write);
                 break;
             case ProposeStatus.Overloaded:
                 Finish(write, WriteCertainty.NotApplied, RefusalReason.Overloaded);
@@ -312,7 +312,7 @@ internal sealed class WritePath : LoopComponent
         }
 
         // If the outcome is unknown, the caller has given up or learns it from the lost connection.
-        _replies.Add(write.Origin, write.OriginId, ForwardHandler.OutcomeOf(outcome), outcome.Result);
+        _responder.Add(write.Origin, write.OriginId, ForwardHandler.OutcomeOf(outcome), outcome.Result);
         write.Reset();
     }
 }

@@ -11,7 +11,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Founder_Alone_FormsAtOnce()
     {
-        FormationWorld world = new(founders: 1, seed: 1);
+        FormationWorld world = new(initialMembers: 1, seed: 1);
         Machine only = world.Machines[0];
         world.Start(only);
 
@@ -29,7 +29,7 @@ public sealed class BootstrapProtocolTests
     [MemberData(nameof(OrdersOfThree))]
     public void Founders_StartedInAnyOrder_FormOneCluster(int first, int second, int third)
     {
-        FormationWorld world = new(founders: 3, seed: 2);
+        FormationWorld world = new(initialMembers: 3, seed: 2);
         foreach (int place in new[] { first, second, third })
         {
             Assert.Empty(world.EverFormed);
@@ -46,7 +46,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Founders_OneMissing_WriteNothingAndNameIt()
     {
-        FormationWorld world = new(founders: 3, seed: 3);
+        FormationWorld world = new(initialMembers: 3, seed: 3);
         world.Start(world["n1"]);
         world.Start(world["n2"]);
         Rounds(world, 10);
@@ -60,7 +60,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Founders_TwoNeverMet_WriteNothingAndNameThem()
     {
-        FormationWorld world = new(founders: 3, seed: 4);
+        FormationWorld world = new(initialMembers: 3, seed: 4);
         StartAll(world);
         for (int i = 0; i < 10; i++)
         {
@@ -81,7 +81,7 @@ public sealed class BootstrapProtocolTests
     [InlineData("n4=host4:7500", "n2 lists n4=host4:7500, which n1 does not list")]
     public void Founders_ListsDiffer_WaitAndSayHow(string change, string expected)
     {
-        FormationWorld world = new(founders: 3, seed: 5);
+        FormationWorld world = new(initialMembers: 3, seed: 5);
         string[] parts = change.Split('=');
         world["n2"].List = InitialCluster.Create(world.InitialMembers.Voters
             .Where(member => member.Name != parts[0])
@@ -102,7 +102,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Founder_NotOnTheOthersList_IsShownTheirList()
     {
-        FormationWorld world = new(founders: 3, seed: 6);
+        FormationWorld world = new(initialMembers: 3, seed: 6);
         Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
         BootstrapProtocol stranger = new("n4", longer, identity: null, world.Draw);
         world.Start(world["n1"]);
@@ -117,7 +117,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void EmptyFounder_MeetsFormedClusterWithItsName_Stops()
     {
-        FormationWorld world = Formed(founders: 3, seed: 7);
+        FormationWorld world = Formed(initialMembers: 3, seed: 7);
         ClusterId cluster = world["n1"].Disk!.Cluster;
         FormationWorld.Wipe(world["n2"]);
         world.Start(world["n2"]);
@@ -132,7 +132,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void FormingFounder_MeetsFormedClusterOfAnotherIdWithItsName_Stops()
     {
-        FormationWorld world = Formed(founders: 3, seed: 15);
+        FormationWorld world = Formed(initialMembers: 3, seed: 15);
         ClusterId formed = world["n1"].Disk!.Cluster;
         NodeIdentity unfinished = world["n3"].Disk! with { Cluster = new ClusterId(formed.Value ^ 1), State = BootstrapPhase.Forming };
         FormationWorld.Wipe(world["n3"]);
@@ -148,7 +148,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Founder_OldStatusArrivesLate_IsIgnored()
     {
-        FormationWorld world = new(founders: 3, seed: 16);
+        FormationWorld world = new(initialMembers: 3, seed: 16);
         StartAll(world);
         Rounds(world, 1);
         BootstrapStatus earlier = world["n2"].Protocol!.StatusFor("n3") with { Met = [] };
@@ -162,7 +162,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void EmptyCoordinator_MeetsFormedClusterWithItsName_Stops()
     {
-        FormationWorld world = Formed(founders: 3, seed: 8);
+        FormationWorld world = Formed(initialMembers: 3, seed: 8);
         FormationWorld.Wipe(world["n1"]);
         world.Start(world["n1"]);
         Rounds(world, 3);
@@ -174,7 +174,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void EmptyNode_MeetsFormedClusterWithoutItsName_Waits()
     {
-        FormationWorld world = Formed(founders: 3, seed: 9);
+        FormationWorld world = Formed(initialMembers: 3, seed: 9);
         Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
         BootstrapProtocol newcomer = new("n4", longer, identity: null, world.Draw);
         for (int i = 0; i < 3; i++)
@@ -189,7 +189,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Coordinator_WipedAfterOthersConfirmed_FormsANewCluster()
     {
-        FormationWorld world = new(founders: 3, seed: 10);
+        FormationWorld world = new(initialMembers: 3, seed: 10);
         StartAll(world);
         RoundsUntil(world, () => world["n2"].Disk is not null && world["n3"].Disk is not null, stopBefore: machine => machine.Name == "n1"
             && machine.Disk is not null);
@@ -207,7 +207,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void FormingFounder_HearsProposalFromAnEarlierRun_IgnoresIt()
     {
-        FormationWorld world = new(founders: 3, seed: 11);
+        FormationWorld world = new(initialMembers: 3, seed: 11);
         StartAll(world);
         RoundsUntil(world, () => world["n2"].Disk is not null, stopBefore: machine => machine.Name == "n1" && machine.Disk is not null);
         BootstrapStatus late = world["n1"].Protocol!.StatusFor("n2");
@@ -239,7 +239,7 @@ public sealed class BootstrapProtocolTests
             bool reached = false;
             foreach (bool writeReachedDisk in new[] { false, true })
             {
-                FormationWorld world = new(founders: 3, seed: 12);
+                FormationWorld world = new(initialMembers: 3, seed: 12);
                 StartAll(world);
                 reached |= RunWithCrash(world, name, crashAt: steps, writeReachedDisk);
                 Rounds(world, 12);
@@ -260,7 +260,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Coordinator_RestartedAfterAllConfirmed_TellsTheOthers()
     {
-        FormationWorld world = new(founders: 3, seed: 13);
+        FormationWorld world = new(initialMembers: 3, seed: 13);
         StartAll(world);
         RoundsUntil(world, () => world["n1"].IsFormed, stopBefore: _ => false);
         world.Crash(world["n1"], writeReachedDisk: true);
@@ -278,7 +278,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void FormingFounders_GivenALongerList_DrawAnotherId()
     {
-        FormationWorld world = new(founders: 4, seed: 14);
+        FormationWorld world = new(initialMembers: 4, seed: 14);
         Configuration shorter = InitialCluster.Create(world.InitialMembers.Voters.Take(3).Select(member => (member.Name, member.PeerAddress)));
         foreach (Machine machine in world.Machines.Take(3))
         {
@@ -330,9 +330,9 @@ public sealed class BootstrapProtocolTests
         return false;
     }
 
-    private static FormationWorld Formed(int founders, int seed)
+    private static FormationWorld Formed(int initialMembers, int seed)
     {
-        FormationWorld world = new(founders, seed);
+        FormationWorld world = new(initialMembers, seed);
         StartAll(world);
         Rounds(world, 10);
         AssertAllFormedTogether(world);

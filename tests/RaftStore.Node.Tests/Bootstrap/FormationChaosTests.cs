@@ -9,12 +9,12 @@ public sealed class FormationChaosTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(5)]
-    public void Founders_LossRepetitionAndCrashes_FormOneCluster(int founders)
+    public void Founders_LossRepetitionAndCrashes_FormOneCluster(int initialMembers)
     {
         for (int seed = 0; seed < 300; seed++)
         {
-            FormationWorld world = new(founders, seed);
-            for (int step = 0; step < 400 * founders; step++)
+            FormationWorld world = new(initialMembers, seed);
+            for (int step = 0; step < 400 * initialMembers; step++)
             {
                 world.StepAtRandom();
                 Assert.True(world.EverFormed.Count <= 1, $"seed {seed}, step {step}: {world.EverFormed.Count} clusters were formed");
@@ -30,14 +30,14 @@ public sealed class FormationChaosTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(5)]
-    public void Founders_DiskLost_NeverFormTwoClustersWithAQuorum(int founders)
+    public void Founders_DiskLost_NeverFormTwoClustersWithAQuorum(int initialMembers)
     {
         int stopped = 0;
         int formedAnew = 0;
         for (int seed = 0; seed < 300; seed++)
         {
-            FormationWorld world = new(founders, seed);
-            int steps = 1000 * founders;
+            FormationWorld world = new(initialMembers, seed);
+            int steps = 1000 * initialMembers;
             int wipeAt = new Random(seed).Next(steps);
             for (int step = 0; step < steps; step++)
             {
@@ -47,7 +47,7 @@ public sealed class FormationChaosTests
                 }
 
                 world.StepAtRandom();
-                int withQuorum = world.EverFormed.Values.Count(names => names.Count > founders / 2);
+                int withQuorum = world.EverFormed.Values.Count(names => names.Count > initialMembers / 2);
                 Assert.True(withQuorum <= 1, $"seed {seed}, step {step}: {withQuorum} clusters had a quorum");
             }
 
@@ -61,6 +61,6 @@ public sealed class FormationChaosTests
         }
 
         Assert.True(stopped > 0, "no lost disk was ever refused: the runs do not reach what they are for");
-        Assert.True(formedAnew > 0 || founders > 2, "no coordinator ever lost its disk alone: the runs do not reach what they are for");
+        Assert.True(formedAnew > 0 || initialMembers > 2, "no coordinator ever lost its disk alone: the runs do not reach what they are for");
     }
 }

@@ -12,10 +12,10 @@ internal sealed class FormationWorld
     private readonly SortedDictionary<ulong, SortedSet<string>> _everFormed = [];
     private long _nowMs;
 
-    public FormationWorld(int founders, int seed)
+    public FormationWorld(int initialMembers, int seed)
     {
         _random = new Random(seed);
-        InitialMembers = InitialCluster.Create(Enumerable.Range(1, founders).Select(i => ($"n{i}", $"host{i}:7500")));
+        InitialMembers = InitialCluster.Create(Enumerable.Range(1, initialMembers).Select(i => ($"n{i}", $"host{i}:7500")));
         Machines = [.. InitialMembers.Voters.Select(member => new Machine(member.Name))];
     }
 

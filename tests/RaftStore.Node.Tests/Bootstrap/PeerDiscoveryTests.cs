@@ -125,7 +125,7 @@ public sealed class PeerDiscoveryTests
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains("only joins", step.Detail, StringComparison.Ordinal);
-        Assert.Null(search.Answer("n2", "n2:1", 0).Choice);
+        Assert.Null(search.RespondToProbe("n2", "n2:1", 0).Choice);
     }
 
     [Fact]
@@ -137,7 +137,7 @@ public sealed class PeerDiscoveryTests
         Round(search, third);
 
         search.AddressesToProbe(["n3:1"]);
-        search.Answer("n1", "n1:1", 0);
+        search.RespondToProbe("n1", "n1:1", 0);
         DiscoveryStep step = search.CompleteRound([third], ["n3:1"], "", 0);
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);

@@ -111,20 +111,20 @@ internal sealed class SearchWorld
             return;
         }
 
-        SearchNode[] founders = [.. list.Voters.Select(member => Nodes.Single(other => other.Name == member.Name))];
+        SearchNode[] initialMembers = [.. list.Voters.Select(member => Nodes.Single(other => other.Name == member.Name))];
         bool mayFix = node.Name == list.Voters[0].Name
-            ? founders.All(founder => founder.Firm is { } firm && InitialCluster.AreEqual(firm, list))
-            : founders[0].Fixed is { } asked && InitialCluster.AreEqual(asked, list);
+            ? initialMembers.All(founder => founder.Firm is { } firm && InitialCluster.AreEqual(firm, list))
+            : initialMembers[0].Fixed is { } asked && InitialCluster.AreEqual(asked, list);
         if (node.Fixed is null && mayFix)
         {
             node.Fixed = list;
-            node.Search.Fix(list);
+            node.Search.Pin(list);
         }
 
-        if (founders.All(founder => founder.Fixed is { } durable && InitialCluster.AreEqual(durable, list)))
+        if (initialMembers.All(founder => founder.Fixed is { } durable && InitialCluster.AreEqual(durable, list)))
         {
             FormedLists.Add(list);
-            foreach (SearchNode founder in founders)
+            foreach (SearchNode founder in initialMembers)
             {
                 founder.Formed = list;
             }
@@ -156,7 +156,7 @@ internal sealed class SearchWorld
             return self with { Stage = NodeStage.Forming, InitialMembers = durable, IsFirm = true };
         }
 
-        (Configuration? choice, bool isFirm) = node.Search.Answer(asker.Name, $"{asker.Name}:1", nowMs: 0);
+        (Configuration? choice, bool isFirm) = node.Search.RespondToProbe(asker.Name, $"{asker.Name}:1", nowMs: 0);
         return self with { InitialMembers = choice, IsFirm = isFirm };
     }
 }

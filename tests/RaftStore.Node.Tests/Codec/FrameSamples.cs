@@ -47,7 +47,7 @@ internal static class FrameSamples
         yield return new InstallSnapshotResponse(From, To, Term, new EntryId(5, 6), 4096) { IsChecking = true };
         yield return new ClusterStatusRequest(From, To, Term, 42);
         yield return new ClusterStatusResponse(From, To, Term, 42, View: null);
-        yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), 2, WantsAnswer: true);
+        yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), 2, WantsResponse: true);
         yield return new StateRequest(From, To, Term, 3000);
         yield return new AdminRequest(From, To, Term, 43, 5000, false,
             new ChangeMembership(new AddLearner("n4", "h4:4", "http://c4", true, new NodeId(2), 0x1122334455667788)));

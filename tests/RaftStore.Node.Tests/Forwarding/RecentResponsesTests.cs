@@ -29,7 +29,7 @@ public sealed class RecentResponsesTests
         // An earlier write, or one of an earlier run, says nothing about this one.
         recent.Add(Applied(Run + 7, revision: 12));
         recent.Add(Applied((9UL << 32) + 8, revision: 13));
-        Assert.Null(recent.Find(Run + 7 + RecentResponses.MaxAnswers));
+        Assert.Null(recent.Find(Run + 7 + RecentResponses.MaxResponses));
         Assert.Null(recent.Find(Run + 8));
     }
 
@@ -38,13 +38,13 @@ public sealed class RecentResponsesTests
     {
         RecentResponses recent = new();
         recent.Add(Applied(Run + 7, revision: 12));
-        recent.Add(Applied(Run + 7 + RecentResponses.MaxAnswers, revision: 5000));
+        recent.Add(Applied(Run + 7 + RecentResponses.MaxResponses, revision: 5000));
 
         Assert.Equal(ForwardOutcome.Unknown, recent.Find(Run + 7)?.Outcome);
 
         // A write that thousands have overtaken does not replace a later one.
         recent.Add(Applied(Run + 7, revision: 5001));
-        Assert.Equal(5000, recent.Find(Run + 7 + RecentResponses.MaxAnswers)?.Result.Revision);
+        Assert.Equal(5000, recent.Find(Run + 7 + RecentResponses.MaxResponses)?.Result.Revision);
     }
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed class RecentResponsesTests
     {
         RecentResponses recent = new();
         KvStore store = new();
-        store.Apply(1, 0, PutCommand.Encode("a"u8, new byte[RecentResponses.MaxAnswerBytes]));
+        store.Apply(1, 0, PutCommand.Encode("a"u8, new byte[RecentResponses.MaxResponseBytes]));
         recent.Add(new ForwardedResult(Run + 7, ForwardOutcome.Applied, store.Apply(2, 0, PutCommand.Encode("a"u8, "b"u8, wantsPrevious: true))));
 
         Assert.Equal(ForwardOutcome.Unknown, recent.Find(Run + 7)?.Outcome);

@@ -21,15 +21,15 @@ public sealed class HandshakeRulesTests
     [InlineData(PeerChannel.Snapshot)]
     public void Hello_ToTheRightMember_IsAccepted(PeerChannel channel)
     {
-        HandshakeRequest hello = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, channel);
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, channel);
 
-        HandshakeResponse welcome = HandshakeRules.Respond(hello, Two, Members);
+        HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
 
-        Assert.Equal(HandshakeRefusal.None, welcome.Refusal);
-        Assert.Equal(1u, welcome.Version);
-        Assert.Equal("http://two", welcome.ClientAddress);
-        Assert.Equal(channel, HandshakeRules.ToChannel(hello.Channel));
-        HandshakeRules.CheckResponse(welcome, hello);
+        Assert.Equal(HandshakeRefusal.None, response.Refusal);
+        Assert.Equal(1u, response.Version);
+        Assert.Equal("http://two", response.ClientAddress);
+        Assert.Equal(channel, HandshakeRules.ToChannel(request.Channel));
+        HandshakeRules.CheckResponse(response, request);
     }
 
     public static TheoryData<string, string> Misfits => new()
@@ -52,54 +52,54 @@ public sealed class HandshakeRulesTests
     [MemberData(nameof(Misfits))]
     public void Hello_Wrong_IsRefusedWithReason(string refusal, string misfit)
     {
-        HandshakeRequest hello = Spoil(HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
+        HandshakeRequest request = Spoil(HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
 
-        HandshakeResponse welcome = HandshakeRules.Respond(hello, Two, Members);
+        HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
 
-        Assert.Equal(refusal, welcome.Refusal.ToString());
-        Assert.NotEmpty(welcome.Reason);
-        Assert.Equal(0ul, welcome.ClusterId);
-        HandshakeException e = Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(welcome, hello));
-        Assert.Contains(welcome.Reason, e.Message, StringComparison.Ordinal);
+        Assert.Equal(refusal, response.Refusal.ToString());
+        Assert.NotEmpty(response.Reason);
+        Assert.Equal(0ul, response.ClusterId);
+        HandshakeException e = Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(response, request));
+        Assert.Contains(response.Reason, e.Message, StringComparison.Ordinal);
     }
 
     // It may have been added by entries that this node does not have yet. A sender that knows the cluster's id and this node's id is probably a member.
     [Fact]
     public void Hello_OfANewMemberNotKnownYet_IsAccepted()
     {
-        HandshakeRequest hello = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
+        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
             PeerChannel.Control);
 
-        HandshakeRules.CheckResponse(HandshakeRules.Respond(hello, Two, Members), hello);
-        Assert.Equal("d:1", hello.PeerAddress);
+        HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, Members), request);
+        Assert.Equal("d:1", request.PeerAddress);
     }
 
     [Fact]
     public void Hello_OfARemovedMember_IsRefusedAsRemoved()
     {
         Configuration without = new([.. Members.Voters.Take(2)], [], [], new NodeId(4));
-        HandshakeRequest hello = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
+        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
             PeerChannel.Control);
 
-        Assert.Equal(HandshakeRefusal.Removed, HandshakeRules.Respond(hello, Two, without).Refusal);
+        Assert.Equal(HandshakeRefusal.Removed, HandshakeRules.Respond(request, Two, without).Refusal);
     }
 
     [Fact]
     public void Hello_OfAMemberWhileForming_IsAskedToRetry()
     {
-        HandshakeRequest hello = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
 
-        Assert.Equal(HandshakeRefusal.Forming, HandshakeRules.Respond(hello, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null).Refusal);
+        Assert.Equal(HandshakeRefusal.Forming, HandshakeRules.Respond(request, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null).Refusal);
     }
 
     [Fact]
     public void Hello_OfAFounder_IsAcceptedBeforeAndAfterFormation()
     {
         PeerIdentity founder = One with { Cluster = ClusterId.None, Id = NodeId.None };
-        HandshakeRequest hello = HandshakeRules.CreateBootstrapRequest(founder, "n2");
+        HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(founder, "n2");
 
-        HandshakeRules.CheckResponse(HandshakeRules.Respond(hello, Two, members: null), hello);
-        HandshakeRules.CheckResponse(HandshakeRules.Respond(hello, Two, Members), hello);
+        HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, members: null), request);
+        HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, Members), request);
     }
 
     [Fact]
@@ -111,10 +111,10 @@ public sealed class HandshakeRulesTests
             MinVersion = HandshakeRules.MaxVersion,
         };
 
-        HandshakeResponse welcome = HandshakeRules.Respond(newer, Two, Members);
+        HandshakeResponse response = HandshakeRules.Respond(newer, Two, Members);
 
-        Assert.Equal(HandshakeRules.MaxVersion, welcome.Version);
-        HandshakeRules.CheckResponse(welcome, newer);
+        Assert.Equal(HandshakeRules.MaxVersion, response.Version);
+        HandshakeRules.CheckResponse(response, newer);
     }
 
     [Theory]
@@ -124,33 +124,33 @@ public sealed class HandshakeRulesTests
     [InlineData("version")]
     public void Welcome_FromAnotherNode_IsRefused(string misfit)
     {
-        HandshakeRequest hello = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
-        HandshakeResponse welcome = HandshakeRules.Respond(hello, Two, Members);
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
+        HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
         HandshakeResponse other = misfit switch
         {
-            "name" => welcome with { Name = "n3" },
-            "id" => welcome with { NodeId = 3 },
-            "cluster" => welcome with { ClusterId = 78 },
-            _ => welcome with { Version = HandshakeRules.MaxVersion + 1 },
+            "name" => response with { Name = "n3" },
+            "id" => response with { NodeId = 3 },
+            "cluster" => response with { ClusterId = 78 },
+            _ => response with { Version = HandshakeRules.MaxVersion + 1 },
         };
 
-        Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(other, hello));
+        Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(other, request));
     }
 
-    private static HandshakeRequest Spoil(HandshakeRequest hello, string misfit) => misfit switch
+    private static HandshakeRequest Spoil(HandshakeRequest request, string misfit) => misfit switch
     {
-        "cluster" => hello with { ClusterId = hello.ClusterId + 1 },
-        "target id" => hello with { TargetId = 3 },
-        "target name" => hello with { TargetName = "n3" },
-        "sender id" => hello with { SenderId = 0 },
-        "sender name" => hello with { SenderName = "n9" },
-        "sender is receiver" => hello with { SenderId = 2, SenderName = "n2" },
-        "newer version" => hello with { MinVersion = HandshakeRules.MaxVersion + 1, MaxVersion = HandshakeRules.MaxVersion + 1 },
-        "older version" => hello with { MinVersion = HandshakeRules.MinVersion - 1, MaxVersion = HandshakeRules.MinVersion - 1 },
-        "no name" => hello with { SenderName = "" },
-        "long name" => hello with { SenderName = new string('n', 65) },
-        "versions crossed" => hello with { MinVersion = hello.MaxVersion + 1 },
-        "channel" => hello with { Channel = (HandshakeChannel)42 },
+        "cluster" => request with { ClusterId = request.ClusterId + 1 },
+        "target id" => request with { TargetId = 3 },
+        "target name" => request with { TargetName = "n3" },
+        "sender id" => request with { SenderId = 0 },
+        "sender name" => request with { SenderName = "n9" },
+        "sender is receiver" => request with { SenderId = 2, SenderName = "n2" },
+        "newer version" => request with { MinVersion = HandshakeRules.MaxVersion + 1, MaxVersion = HandshakeRules.MaxVersion + 1 },
+        "older version" => request with { MinVersion = HandshakeRules.MinVersion - 1, MaxVersion = HandshakeRules.MinVersion - 1 },
+        "no name" => request with { SenderName = "" },
+        "long name" => request with { SenderName = new string('n', 65) },
+        "versions crossed" => request with { MinVersion = request.MaxVersion + 1 },
+        "channel" => request with { Channel = (HandshakeChannel)42 },
         _ => throw new ArgumentOutOfRangeException(nameof(misfit), misfit, "An unknown misfit."),
     };
 }

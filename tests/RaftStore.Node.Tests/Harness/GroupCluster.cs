@@ -15,7 +15,7 @@ internal sealed class GroupCluster(int processes)
 {
     private const int LimitMs = 120_000;
 
-    private readonly Configuration _founders =
+    private readonly Configuration _initialMembers =
         new([.. Enumerable.Range(1, processes).Select(id => new Member(new NodeId((uint)id), $"n{id}", $"peer{id}:1", ""))]);
 
     private readonly Dictionary<(NodeId Process, GroupId Group), (Replica Replica, LogWriter Log)> _replicas = [];
@@ -37,7 +37,7 @@ internal sealed class GroupCluster(int processes)
         NodeId id = new(process);
         MemoryFileSystem disk = new();
         using DataDirectory directory = DataDirectory.Open(disk, "data");
-        directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, id, $"n{id}", BootstrapPhase.Formed, _founders));
+        directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, id, $"n{id}", BootstrapPhase.Formed, _initialMembers));
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, new WalOptions { SegmentBytes = 1 << 20, MaxRetainedBytes = 0 },
             NowMs, () => NowMs * 1000);
         NodeOptions options = new()

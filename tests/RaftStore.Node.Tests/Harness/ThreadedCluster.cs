@@ -12,13 +12,13 @@ namespace RaftStore.Node.Tests.Harness;
 /// <summary>Nodes with their own threads, as in production, but with disks in memory and direct calls as a network.</summary>
 internal sealed class ThreadedCluster : IDisposable
 {
-    private readonly Configuration _founders;
+    private readonly Configuration _initialMembers;
     private readonly Machine[] _machines;
 
     public ThreadedCluster(int count)
     {
-        _founders = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", "")));
-        _machines = [.. _founders.VoterIds.Select(id => new Machine(this, id))];
+        _initialMembers = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", "")));
+        _machines = [.. _initialMembers.VoterIds.Select(id => new Machine(this, id))];
     }
 
     public IReadOnlyList<Machine> Machines => _machines;
@@ -69,7 +69,7 @@ internal sealed class ThreadedCluster : IDisposable
         public void Start(IProcessTuning? tuning = null)
         {
             using DataDirectory directory = DataDirectory.Open(Disk, "data");
-            NodeIdentity identity = directory.Identity ?? new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, cluster._founders);
+            NodeIdentity identity = directory.Identity ?? new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, cluster._initialMembers);
             directory.WriteIdentity(identity);
             RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, identity, new WalOptions { SegmentBytes = 4 << 20 }, NodeClock.SystemMs,
                 () => NodeClock.SystemMs * 1000);

@@ -18,7 +18,7 @@ public sealed class InputRouterTests
         routes.Add<LogFinished>(_ => taken.Add("another type"));
         routes.Add<MemoryReport>(_ => taken.Add("second"));
 
-        routes.Take(new MemoryReport(IsLow: true));
+        routes.Dispatch(new MemoryReport(IsLow: true));
 
         Assert.Equal(["first", "second"], taken);
     }
@@ -29,12 +29,12 @@ public sealed class InputRouterTests
         InputRouter routes = new(_node.Replica.Core);
         long term = _node.Replica.Core.Term + 5;
 
-        routes.Take(new Heartbeat(new NodeId(2), new NodeId(1), term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, CommitAtEcho: 0));
+        routes.Dispatch(new Heartbeat(new NodeId(2), new NodeId(1), term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, CommitAtEcho: 0));
 
         Assert.Equal(term, _node.Replica.Core.Term);
     }
 
     [Fact]
     public void Take_UnknownInput_Throws()
-        => Assert.Throws<NotSupportedException>(() => new InputRouter(_node.Replica.Core).Take("no input"));
+        => Assert.Throws<NotSupportedException>(() => new InputRouter(_node.Replica.Core).Dispatch("no input"));
 }

@@ -16,7 +16,7 @@ public sealed class JobProposerTests
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
-        JobProposer job = leader.Replica.MakeJob();
+        JobProposer job = leader.Replica.CreateProposer();
         cluster.RunUntil(() => job.IsFree, "the leader has applied its first entry");
         long before = leader.Status.AppliedIndex;
 
@@ -39,11 +39,11 @@ public sealed class JobProposerTests
     {
         TestCluster cluster = new(3);
         cluster.RunUntilLeader();
-        JobProposer job = cluster.Followers[0].Replica.MakeJob();
+        JobProposer job = cluster.Followers[0].Replica.CreateProposer();
 
         Assert.False(job.IsFree);
         Assert.False(job.TryPropose(Change(2 << 20)));
-        Assert.False(job.TryProposeEmpty(makesRoom: true));
+        Assert.False(job.TryProposeEmpty(freesSpace: true));
     }
 
     [Fact]
@@ -51,7 +51,7 @@ public sealed class JobProposerTests
     {
         TestCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
-        JobProposer job = old.Replica.MakeJob();
+        JobProposer job = old.Replica.CreateProposer();
         cluster.RunUntil(() => job.IsFree, "the leader has applied its first entry");
         cluster.Isolate(old);
         Assert.True(job.TryPropose(Change(2 << 20)));
@@ -74,7 +74,7 @@ public sealed class JobProposerTests
     {
         TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
-        JobProposer job = node.Replica.MakeJob();
+        JobProposer job = node.Replica.CreateProposer();
         node.Replica.ReportMemory(isLow: true);
         cluster.RunUntil(() => job.IsFree && !node.Status.HasMemory, "the node knows that memory is short");
 

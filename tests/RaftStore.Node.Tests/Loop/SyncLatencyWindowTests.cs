@@ -5,7 +5,7 @@ namespace RaftStore.Node.Tests.Pump;
 public sealed class SyncLatencyWindowTests
 {
     [Fact]
-    public void Summarise_Nothing_IsZero() => Assert.Equal(default, new SyncLatencyWindow().Summarise(0));
+    public void Summarise_Nothing_IsZero() => Assert.Equal(default, new SyncLatencyWindow().Summarize(0));
 
     [Fact]
     public void Summarise_OneHundred_GivesTheNearestRanks()
@@ -16,7 +16,7 @@ public sealed class SyncLatencyWindowTests
             times.Add(i);
         }
 
-        Assert.Equal(new SyncLatency(50, 99, 100), times.Summarise(0));
+        Assert.Equal(new SyncLatency(50, 99, 100), times.Summarize(0));
     }
 
     [Fact]
@@ -29,7 +29,7 @@ public sealed class SyncLatencyWindowTests
             times.Add(7);
         }
 
-        Assert.Equal(new SyncLatency(7, 7, 7), times.Summarise(0));
+        Assert.Equal(new SyncLatency(7, 7, 7), times.Summarize(0));
     }
 
     [Fact]
@@ -37,10 +37,10 @@ public sealed class SyncLatencyWindowTests
     {
         SyncLatencyWindow times = new();
         times.Add(5);
-        SyncLatency first = times.Summarise(1000);
+        SyncLatency first = times.Summarize(1000);
         times.Add(9);
 
-        Assert.Equal(first, times.Summarise(1499));
-        Assert.Equal(9, times.Summarise(1500).MaxMicroseconds);
+        Assert.Equal(first, times.Summarize(1499));
+        Assert.Equal(9, times.Summarize(1500).MaxMicroseconds);
     }
 }

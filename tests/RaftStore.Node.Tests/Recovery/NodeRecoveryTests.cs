@@ -42,8 +42,8 @@ public sealed class NodeRecoveryTests
     public void Replay_LongLog_KnowsMembersAndTimeAtItsBase()
     {
         MemoryFileSystem disk = new();
-        Configuration founders = new([new Member(new NodeId(1), "n1", "h:1", "u")]);
-        Configuration grown = new([.. founders.Voters, new Member(new NodeId(2), "n2", "h:2", "u")]);
+        Configuration initialMembers = new([new Member(new NodeId(1), "n1", "h:1", "u")]);
+        Configuration grown = new([.. initialMembers.Voters, new Member(new NodeId(2), "n2", "h:2", "u")]);
         ReadOnlyMemory<byte> put = Kv.PutCommand.Encode("a"u8, new byte[60]);
         EntryBatch[] batches =
         [
@@ -52,11 +52,11 @@ public sealed class NodeRecoveryTests
             EntryBatch.Seal(new EntryId(3, 2), clusterTimeMs: 30, EntryKind.Command, [put]),
             EntryBatch.Seal(new EntryId(4, 2), clusterTimeMs: 40, EntryKind.Command, [put]),
         ];
-        StateReplay replay = new(SnapshotStore.Open(disk, "snapshots", new ClusterId(7)), founders, maxKeptBytes: batches[2].LengthBytes
+        StateReplay replay = new(SnapshotStore.Open(disk, "snapshots", new ClusterId(7)), initialMembers, maxKeptBytes: batches[2].LengthBytes
             + batches[3].LengthBytes);
 
         replay.Apply(batches[0]);
-        Assert.Equal((EntryId.Zero, 0L, founders), (replay.Base, replay.BaseClusterTimeMs, replay.BaseConfiguration));
+        Assert.Equal((EntryId.Zero, 0L, initialMembers), (replay.Base, replay.BaseClusterTimeMs, replay.BaseConfiguration));
         Array.ForEach(batches[1..], replay.Apply);
 
         Assert.Equal((new EntryId(2, 1), 20L), (replay.Base, replay.BaseClusterTimeMs));

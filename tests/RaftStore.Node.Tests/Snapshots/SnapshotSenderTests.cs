@@ -23,7 +23,7 @@ public sealed class SnapshotSenderTests
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
 
-        send.Answered(100, isChecking: false, 10);
+        send.Acknowledged(100, isChecking: false, 10);
 
         Assert.Equal([400L], SendAll(send, 10));
     }
@@ -33,7 +33,7 @@ public sealed class SnapshotSenderTests
     {
         SnapshotSender send = Make(1000);
 
-        send.Answered(700, isChecking: false, 0);
+        send.Acknowledged(700, isChecking: false, 0);
 
         Assert.Equal([700L, 800, 900], SendAll(send, 0));
     }
@@ -43,13 +43,13 @@ public sealed class SnapshotSenderTests
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
-        send.Answered(200, isChecking: false, 10);
+        send.Acknowledged(200, isChecking: false, 10);
         SendAll(send, 10);
 
         List<long> asked = [];
         for (long now = 10; now < 1000; now += 10)
         {
-            send.GoOn(now);
+            send.Tick(now);
             if (send.CanSend)
             {
                 Assert.Equal((599L, 1), (send.NextOffset, send.NextBytes));
@@ -68,9 +68,9 @@ public sealed class SnapshotSenderTests
         SendAll(send, 0);
         Ask(send, 500);
 
-        send.Answered(100, isChecking: false, 600);
-        send.Answered(200, isChecking: false, 700);
-        send.GoOn(700);
+        send.Acknowledged(100, isChecking: false, 600);
+        send.Acknowledged(200, isChecking: false, 700);
+        send.Tick(700);
 
         Assert.Equal([400L, 500], SendAll(send, 700));
     }
@@ -80,19 +80,19 @@ public sealed class SnapshotSenderTests
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
-        send.Answered(100, isChecking: false, 10);
+        send.Acknowledged(100, isChecking: false, 10);
 
         // The second chunk was lost. Those after it are useless, and each gets an answer.
-        send.Answered(100, isChecking: false, 20);
-        send.GoOn(20);
+        send.Acknowledged(100, isChecking: false, 20);
+        send.Tick(20);
         Assert.Equal([100L, 200, 300, 400], SendAll(send, 20));
-        send.Answered(100, isChecking: false, 30);
-        send.GoOn(30);
+        send.Acknowledged(100, isChecking: false, 30);
+        send.Tick(30);
         Assert.False(send.CanSend);
 
         Ask(send, 1000);
-        send.Answered(100, isChecking: false, 1010);
-        send.GoOn(1010);
+        send.Acknowledged(100, isChecking: false, 1010);
+        send.Tick(1010);
         Assert.Equal([100L, 200, 300, 400], SendAll(send, 1010));
     }
 
@@ -101,11 +101,11 @@ public sealed class SnapshotSenderTests
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
-        send.Answered(400, isChecking: false, 10);
-        send.Answered(0, isChecking: false, 20);
+        send.Acknowledged(400, isChecking: false, 10);
+        send.Acknowledged(0, isChecking: false, 20);
         Assert.Equal(400, send.NextOffset);
 
-        send.GoOn(30);
+        send.Tick(30);
 
         Assert.Equal(0, send.NextOffset);
     }
@@ -115,14 +115,14 @@ public sealed class SnapshotSenderTests
     {
         SnapshotSender send = Make(350);
         Assert.Equal([0L, 100, 200, 300], SendAll(send, 0));
-        send.Answered(350, isChecking: true, 10);
-        send.Answered(350, isChecking: true, 20);
-        send.GoOn(30);
+        send.Acknowledged(350, isChecking: true, 10);
+        send.Acknowledged(350, isChecking: true, 20);
+        send.Tick(30);
         Assert.False(send.IsInstalled);
         Assert.False(send.CanSend);
 
         Ask(send, 1000);
-        send.Answered(350, isChecking: false, 1010);
+        send.Acknowledged(350, isChecking: false, 1010);
         Assert.True(send.IsInstalled);
     }
 
@@ -130,17 +130,17 @@ public sealed class SnapshotSenderTests
     public void IsHopeless_SilentOrStuckForLong_IsTrue()
     {
         SnapshotSender silent = Make(1000);
-        Assert.False(silent.IsHopeless(30_000));
-        Assert.True(silent.IsHopeless(30_001));
+        Assert.False(silent.HasTimedOut(30_000));
+        Assert.True(silent.HasTimedOut(30_001));
 
         SnapshotSender stuck = Make(1000);
         for (long now = 0; now <= 600_000; now += 1000)
         {
-            stuck.Answered(0, isChecking: false, now);
-            Assert.False(stuck.IsHopeless(now));
+            stuck.Acknowledged(0, isChecking: false, now);
+            Assert.False(stuck.HasTimedOut(now));
         }
 
-        Assert.True(stuck.IsHopeless(600_001));
+        Assert.True(stuck.HasTimedOut(600_001));
     }
 
     // Defect: a follower with a full disk dropped what it had, and began again. That counted as progress, so it was sent the same file forever.
@@ -149,16 +149,16 @@ public sealed class SnapshotSenderTests
     {
         SnapshotSender send = Make(1000);
         long nowMs = 0;
-        while (!send.IsHopeless(nowMs))
+        while (!send.HasTimedOut(nowMs))
         {
             Assert.True(nowMs < 700_000, "it is still being sent");
             nowMs += 1000;
             send.Resend(nowMs);
             send.Sent(send.NextBytes, nowMs);
-            send.Answered(100, isChecking: false, nowMs);
-            Assert.False(send.HasToStartAgain);
-            send.Answered(0, isChecking: false, nowMs);
-            Assert.True(send.HasToStartAgain);
+            send.Acknowledged(100, isChecking: false, nowMs);
+            Assert.False(send.MustRestart);
+            send.Acknowledged(0, isChecking: false, nowMs);
+            Assert.True(send.MustRestart);
         }
 
         Assert.InRange(nowMs, 600_000, 610_000);
@@ -209,10 +209,10 @@ public sealed class SnapshotSenderTests
             while (answers.TryPeek(out var answer) && answer.ArrivesMs <= nowMs)
             {
                 answers.Dequeue();
-                send.Answered(answer.Held, isChecking: false, nowMs);
+                send.Acknowledged(answer.Held, isChecking: false, nowMs);
             }
 
-            for (send.GoOn(nowMs); send.CanSend; send.Sent(send.NextBytes, nowMs))
+            for (send.Tick(nowMs); send.CanSend; send.Sent(send.NextBytes, nowMs))
             {
                 freeMs = Math.Max(freeMs, nowMs) + (msPerChunk * send.NextBytes / 100);
                 link.Enqueue((freeMs + delayMs, send.NextOffset, send.NextBytes));
@@ -226,7 +226,7 @@ public sealed class SnapshotSenderTests
 
     private static void Ask(SnapshotSender send, long nowMs)
     {
-        send.GoOn(nowMs);
+        send.Tick(nowMs);
         Assert.Equal(1, send.NextBytes);
         send.Sent(1, nowMs);
     }

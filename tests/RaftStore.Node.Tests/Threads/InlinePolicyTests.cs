@@ -7,19 +7,19 @@ public sealed class InlinePolicyTests
 {
     private const int Second = 1_000_000;
 
-    private readonly InlinePolicy _place = new();
+    private readonly InlinePolicy _policy = new();
 
     [Fact]
     public void WritesOnPump_SlowThenQuickSyncs_StopsAndResumes()
     {
-        Assert.True(_place.WritesOnPump);
+        Assert.True(_policy.WritesInline);
         Write(40, 20_000);
-        Assert.False(_place.WritesOnPump);
-        Assert.Equal(ResumeMode.SomeOnPump, _place.ResumeMode);
+        Assert.False(_policy.WritesInline);
+        Assert.Equal(ResumeMode.SomeInline, _policy.ResumeMode);
 
         Write(40, 100);
 
-        Assert.True(_place.WritesOnPump);
+        Assert.True(_policy.WritesInline);
     }
 
     [Fact]
@@ -28,7 +28,7 @@ public sealed class InlinePolicyTests
         Write(10, 100);
         Write(1, 20_000);
 
-        Assert.True(_place.WritesOnPump);
+        Assert.True(_policy.WritesInline);
     }
 
     [Theory]
@@ -37,25 +37,25 @@ public sealed class InlinePolicyTests
     [InlineData(0.5, 6, true)]
     public void WritesOnPump_PumpBusyAndACoreIdle_Stops(double share, double idleCores, bool expected)
     {
-        _place.Worked((long)(share * Second));
-        _place.Judge(Second, idleCores);
+        _policy.Worked((long)(share * Second));
+        _policy.Update(Second, idleCores);
 
-        Assert.Equal((expected ? ResumeMode.SomeOnPump : ResumeMode.NoneOnPump, expected), (_place.ResumeMode, _place.WritesOnPump));
+        Assert.Equal((expected ? ResumeMode.SomeInline : ResumeMode.NoneInline, expected), (_policy.ResumeMode, _policy.WritesInline));
     }
 
     [Fact]
     public void Judge_WorkHandedOver_StaysSpreadUntilNearlyIdle()
     {
-        _place.Worked((long)(0.9 * Second));
-        _place.Judge(Second, 2);
+        _policy.Worked((long)(0.9 * Second));
+        _policy.Update(Second, 2);
 
-        _place.Worked((long)(0.5 * Second));
-        _place.Judge(Second, 2);
-        Assert.Equal(ResumeMode.NoneOnPump, _place.ResumeMode);
+        _policy.Worked((long)(0.5 * Second));
+        _policy.Update(Second, 2);
+        Assert.Equal(ResumeMode.NoneInline, _policy.ResumeMode);
 
-        _place.Worked((long)(0.2 * Second));
-        _place.Judge(Second, 2);
-        Assert.Equal(ResumeMode.SomeOnPump, _place.ResumeMode);
+        _policy.Worked((long)(0.2 * Second));
+        _policy.Update(Second, 2);
+        Assert.Equal(ResumeMode.SomeInline, _policy.ResumeMode);
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class InlinePolicyTests
     {
         for (int i = 0; i < times; i++)
         {
-            _place.Wrote(microseconds);
+            _policy.Wrote(microseconds);
         }
     }
 }

@@ -27,7 +27,7 @@ public sealed class CompletionTests
         int pumpThread = Environment.CurrentManagedThreadId;
         CountdownEvent left = new(count);
         HashSet<int> threads = [];
-        _batch.Mode = ResumeMode.SomeOnPump;
+        _batch.Mode = ResumeMode.SomeInline;
         for (int i = 0; i < count; i++)
         {
             ReadWaiter waiter = _pool.Rent();
@@ -49,7 +49,7 @@ public sealed class CompletionTests
 
         Assert.True(left.Wait(TimeSpan.FromSeconds(20)));
         Assert.DoesNotContain(pumpThread, threads);
-        Assert.Equal(3, _batch.RunsDispatched);
+        Assert.Equal(3, _batch.WorkItemCount);
         await Task.CompletedTask;
     }
 
@@ -60,7 +60,7 @@ public sealed class CompletionTests
         int pumpThread = Environment.CurrentManagedThreadId;
         CountdownEvent left = new(count);
         int here = 0;
-        _batch.Mode = ResumeMode.SomeOnPump;
+        _batch.Mode = ResumeMode.SomeInline;
         for (int i = 0; i < count; i++)
         {
             ReadWaiter waiter = _pool.Rent();
@@ -71,7 +71,7 @@ public sealed class CompletionTests
                 {
                     // It breaks its promise to be quick, but the others must not have to wait for the next pass.
                     long startedTicks = Stopwatch.GetTimestamp();
-                    SpinWait.SpinUntil(() => Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds > CompletionBatch.OnPumpMs);
+                    SpinWait.SpinUntil(() => Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds > CompletionBatch.MaxInlineMs);
                 }
 
                 left.Signal();
@@ -83,7 +83,7 @@ public sealed class CompletionTests
 
         Assert.True(left.Wait(TimeSpan.FromSeconds(20)));
         Assert.InRange(here, 1, 2);
-        Assert.Equal(1, _batch.RunsDispatched);
+        Assert.Equal(1, _batch.WorkItemCount);
     }
 
     [Fact]
