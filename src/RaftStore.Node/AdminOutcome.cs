@@ -33,7 +33,7 @@ public enum AdminResult
     /// <summary>The member already has a vote.</summary>
     NotALearner = 8,
 
-    /// <summary>The learner is too far behind, or does not answer.</summary>
+    /// <summary>The learner is too far behind, or does not respond.</summary>
     NotCaughtUp = 9,
 
     /// <summary>Too few of the remaining voters answer, or only one of two would remain.</summary>
@@ -48,7 +48,7 @@ public enum AdminResult
     /// <summary>The target of a transfer is not another voter, or there is no other voter.</summary>
     NoSuchVoter = 13,
 
-    /// <summary>The target of a transfer is too far behind, or does not answer.</summary>
+    /// <summary>The target of a transfer is too far behind, or does not respond.</summary>
     Lagging = 14,
 
     /// <summary>The target did not take over within an election timeout, and the old leader still leads.</summary>
@@ -57,7 +57,7 @@ public enum AdminResult
     /// <summary>The state to repair is not known to be wrong.</summary>
     NotQuarantined = 16,
 
-    /// <summary>The repair is under way; <see cref="AdminOutcome.Repair"/> has the progress.</summary>
+    /// <summary>The repair is in progress; <see cref="AdminOutcome.Repair"/> has the progress.</summary>
     Repairing = 17,
 
     /// <summary>The state to trust differs from a majority's.</summary>

@@ -21,12 +21,12 @@ public enum PeerChannel
 /// reconnect, but never change.</summary>
 public interface IPeerTransport
 {
-    /// <summary>Queues a frame. Never blocks. Pump thread.</summary>
+    /// <summary>Queues a frame. Never blocks. Event loop only.</summary>
     /// <returns>False if the frame was dropped, because there is no connection or its queue is full.</returns>
     bool Send(NodeId to, PeerChannel channel, PeerFrame frame);
 
     /// <summary>Tells the transport that the configuration has changed, so that it connects to the new members. Members that left stay connected for a while,
-    /// so that they can hear of their removal. Never blocks. Pump thread.</summary>
+    /// so that they can hear of their removal. Never blocks. Event loop only.</summary>
     void Follow(Configuration configuration);
 }
 

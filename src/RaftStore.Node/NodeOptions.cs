@@ -19,7 +19,7 @@ public sealed record NodeOptions
     /// <summary>The newest rules that this node offers to the cluster. Tests lower it to stand in for an older build.</summary>
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
-    /// <summary>Maximum bytes of proposals and reads that may wait for the pump. Further ones are refused.</summary>
+    /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further ones are refused.</summary>
     public long MaxInputBytes { get; init; } = 32L << 20;
 
     /// <summary>Maximum number of callers that may wait. Further ones are refused.</summary>

@@ -13,7 +13,7 @@ namespace RaftStore.Node;
 /// <param name="Log">The log writer.</param>
 /// <param name="Snapshots">The snapshot directory; the snapshot worker owns it from now on.</param>
 /// <param name="Quarantine">The mark for a state that is known to be wrong; the snapshot worker owns it from now on.</param>
-/// <param name="InitialMembers">The members in its identity: the founders, or for a node that joined, the members at that time.</param>
-/// <param name="Microseconds">A monotonic clock, with which the pump measures how long it has been applying.</param>
+/// <param name="InitialMembers">The members in its identity: the initial members, or for a node that joined, the members at that time.</param>
+/// <param name="Microseconds">A monotonic clock, with which the event loop measures how long it has been applying.</param>
 public sealed record NodeStart(RaftInitialState Initial, KvStore Store, LogWriter Log, SnapshotStore Snapshots, QuarantineMarker Quarantine,
     Configuration InitialMembers, Func<long> Microseconds);

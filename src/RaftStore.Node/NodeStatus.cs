@@ -44,8 +44,8 @@ public sealed record NodeStatus
     /// <summary>True once an applied entry has removed this node from the cluster for good.</summary>
     public bool IsRemoved => AppliedConfiguration.WasRemoved(Id);
 
-    /// <summary>A time on the pump's clock, in milliseconds: the state includes everything committed by then, so its age is at most the time since then. -1 if
-    /// unknown.</summary>
+    /// <summary>A time on the event loop's clock, in milliseconds: the state includes everything committed by then, so its age is at most the time since then.
+    /// -1 if unknown.</summary>
     public required long FreshAsOfMs { get; init; }
 
     /// <summary>How long a log write with its sync took, over the last 1,024 of them.</summary>

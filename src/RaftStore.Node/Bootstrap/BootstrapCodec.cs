@@ -9,10 +9,11 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
 public static class BootstrapCodec
 {
-    /// <summary>The longest message, in bytes: more than twice what <see cref="MaxInitialMembers"/> founders with the longest names and addresses take.</summary>
+    /// <summary>The longest message, in bytes: more than twice what <see cref="MaxInitialMembers"/> initial members with the longest names and addresses
+    /// take.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
-    /// <summary>Maximum number of founders. More voters would only make a cluster slower.</summary>
+    /// <summary>Maximum number of initial members. More voters would only make a cluster slower.</summary>
     public const int MaxInitialMembers = 31;
 
     /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>
@@ -70,7 +71,7 @@ public static class BootstrapCodec
         };
     }
 
-    /// <summary>Decodes a status that arrived on that founder's connection. A founder may only speak for itself.</summary>
+    /// <summary>Decodes a status that arrived on that initial member's connection. An initial member may only speak for itself.</summary>
     /// <exception cref="HandshakeException">The bytes are malformed, or the status is in another node's name.</exception>
     public static BootstrapStatus DecodeFrom(string sender, ReadOnlySpan<byte> bytes)
     {

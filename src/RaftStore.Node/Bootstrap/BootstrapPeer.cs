@@ -2,23 +2,23 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>What one founder knows about another. It believes only messages from the other's current run: they must echo a challenge that was drawn
+/// <summary>What one initial member knows about another. It believes only messages from the other's current run: they must echo a challenge that was drawn
 /// after that run was first heard of. Messages from an earlier run, however late they arrive, echo an older challenge.</summary>
 internal sealed class BootstrapPeer(Member member)
 {
     private ulong _incarnation;
     private long _lastSequence;
 
-    /// <summary>Its entry in the founding list.</summary>
+    /// <summary>Its entry in the initial cluster.</summary>
     public Member Member { get; } = member;
 
-    /// <summary>The challenge that it must echo to be believed; 0 until it is first heard.</summary>
+    /// <summary>The challenge that it must echo to be trusted; 0 until it is first heard.</summary>
     public ulong Challenge { get; private set; }
 
     /// <summary>Its challenge to this node, which this node must echo.</summary>
     public ulong Echo { get; private set; }
 
-    /// <summary>The latest of its messages that is believed, or null.</summary>
+    /// <summary>The latest of its messages that is trusted, or null.</summary>
     public BootstrapStatus? Verified { get; private set; }
 
     /// <summary>When it was last heard, in monotonic milliseconds; -1 for never.</summary>

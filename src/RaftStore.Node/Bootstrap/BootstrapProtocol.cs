@@ -5,28 +5,28 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Turns founders with empty disks into one cluster, once. A pure state machine: it does no I/O, starts no thread and reads no clock. Its
+/// <summary>Turns initial members with empty disks into one cluster, once. A pure state machine: it does no I/O, starts no thread and reads no clock. Its
 /// caller carries the messages and makes identities durable. One thread at a time.</summary>
 /// <remarks>
-/// <para>A founder is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; its identity on disk records both. The first founder by name
-/// is the coordinator. Every founder repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
+/// <para>An initial member is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; its identity on disk records both. The first initial member by
+/// name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
 /// <list type="number">
-/// <item>Once every founder has met every other, all lists are equal and nobody is formed, the coordinator draws c and durably becomes forming.</item>
-/// <item>A founder that hears this from the coordinator durably becomes forming c. Its next status is the confirmation.</item>
-/// <item>Once every founder has confirmed c, the coordinator durably becomes formed.</item>
-/// <item>A founder forming c that meets a formed node of c durably becomes formed too, because this means that all have confirmed.</item>
+/// <item>Once every initial member has met every other, all lists are equal and nobody is formed, the coordinator draws c and durably becomes forming.</item>
+/// <item>An initial member that hears this from the coordinator durably becomes forming c. Its next status is the confirmation.</item>
+/// <item>Once every initial member has confirmed c, the coordinator durably becomes formed.</item>
+/// <item>An initial member forming c that meets a formed node of c durably becomes formed too, because this means that all have confirmed.</item>
 /// </list>
-/// <para>Only a formed node votes. <b>Why there are never two formed clusters with a quorum each:</b> let c be formed. Its coordinator was the first
-/// to be formed, and before that every founder of c was durably forming c. Now let c' be another formed cluster whose list overlaps. Every founder of
-/// c' was durably forming c' at some time, when it was not formed, because a formed node never changes again. A founder that is forming c' has left
-/// c, and can no longer become formed in c: only messages from an earlier run of the coordinator could propose c a second time, and those are not
-/// believed (<see cref="BootstrapPeer"/>). So no founder that confirmed c' was or will be formed in c. If no disk was lost, this also holds for the
-/// coordinator of c, and so c was never formed: a contradiction. If the coordinator lost its disk while it alone was formed, c had a single member
-/// with a vote, which is not a quorum of two or more. If another member was formed too, it answers "formed", and c' never begins.</para>
+/// <para>Only a formed node votes. <b>Why there are never two formed clusters with a quorum each:</b> let c be formed. Its coordinator was the first to be
+/// formed, and before that every initial member of c was durably forming c. Now let c' be another formed cluster whose list overlaps. Every initial member of
+/// c' was durably forming c' at some time, when it was not formed, because a formed node never changes again. An initial member that is forming c' has left c,
+/// and can no longer become formed in c: only messages from an earlier run of the coordinator could propose c a second time, and those are not trusted
+/// (<see cref="BootstrapPeer"/>). So no initial member that confirmed c' was or will be formed in c. If no disk was lost, this also holds for the coordinator
+/// of c, and so c was never formed: a contradiction. If the coordinator lost its disk while it alone was formed, c had a single member with a vote, which is
+/// not a quorum of two or more. If another member was formed too, it answers "formed", and c' never begins.</para>
 /// <para><b>Crashes:</b> a coordinator that restarts while forming continues with its c and draws no other. This is safe because c belongs to one
 /// list and one coordinator, and it keeps the number of ids low: unless a disk is lost, there is only ever one. If the list was changed meanwhile,
 /// the old c is worthless and a new one is drawn, which is safe by the argument above.</para>
-/// <para><b>Lost disks:</b> a founder stops if it is not formed and meets a formed cluster, other than its own, that has a member of its name. Under
+/// <para><b>Lost disks:</b> an initial member stops if it is not formed and meets a formed cluster, other than its own, that has a member of its name. Under
 /// its old id it may already have voted.</para>
 /// </remarks>
 public sealed class BootstrapProtocol
@@ -44,10 +44,10 @@ public sealed class BootstrapProtocol
 
     /// <summary>Starts from what is on disk.</summary>
     /// <param name="name">This node; one of <paramref name="initialMembers"/>.</param>
-    /// <param name="initialMembers">The founding list, made by <see cref="InitialCluster.Create"/>.</param>
+    /// <param name="initialMembers">The initial cluster, made by <see cref="InitialCluster.Create"/>.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
     /// <param name="random">Returns random numbers that nobody can guess or repeat.</param>
-    /// <exception cref="ArgumentException">This node is not among the founders, or the identity is another node's.</exception>
+    /// <exception cref="ArgumentException">This node is not among the initial members, or the identity is another node's.</exception>
     public BootstrapProtocol(string name, Configuration initialMembers, NodeIdentity? identity, Func<ulong> random)
     {
         if (initialMembers.FindByName(name) is null)
@@ -69,25 +69,25 @@ public sealed class BootstrapProtocol
         _others = [.. initialMembers.Voters.Where(member => !IsMe(member.Name)).Select(member => new BootstrapPeer(member))];
     }
 
-    /// <summary>The founders other than this node, sorted by name.</summary>
+    /// <summary>The initial members other than this node, sorted by name.</summary>
     public IEnumerable<Member> Others => _others.Select(other => other.Member);
 
     /// <summary>True if one of them belongs to a formed cluster.</summary>
     public bool HasMetFormed => _others.Any(other => other.Verified is { IsFormed: true });
 
-    /// <summary>The status to send to a founder now.</summary>
+    /// <summary>The status to send to an initial member now.</summary>
     public BootstrapStatus StatusFor(string peer) => MakeStatus(peer, Find(peer)?.Challenge ?? 0, Find(peer)?.Echo ?? 0);
 
-    /// <summary>Handles a message from a founder, or from a node that believes it is one.</summary>
+    /// <summary>Handles a message from an initial member, or from a node that believes it is one.</summary>
     /// <returns>True if the others should hear from this node again at once.</returns>
     public bool Receive(BootstrapStatus status, long nowMs) =>
         string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
 
-    /// <summary>The answer to a node that is not in this node's list. It shows that node how the lists differ.</summary>
+    /// <summary>The response to a node that is not in this node's list. It shows that node how the lists differ.</summary>
     public BootstrapStatus ResponseTo(BootstrapStatus status) =>
         Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
 
-    /// <summary>Records why a founder cannot be reached. Only <see cref="Describe"/> uses this.</summary>
+    /// <summary>Records why an initial member cannot be reached. Only <see cref="Describe"/> uses this.</summary>
     public void RecordError(string peer, string error)
     {
         if (Find(peer) is { } known)
@@ -160,7 +160,7 @@ public sealed class BootstrapProtocol
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
     };
 
-    /// <summary>The cluster that this node's disk confirms for its founding list. This stays true while another identity is being written, because a
+    /// <summary>The cluster that this node's disk confirms for its initial cluster. This stays true while another identity is being written, because a
     /// confirmation only says that its sender was durably forming the cluster at some time.</summary>
     private ClusterId ConfirmedCluster =>
         _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _initialMembers)
@@ -261,7 +261,7 @@ public sealed class BootstrapProtocol
     }
 }
 
-/// <summary>A founder's next step.</summary>
+/// <summary>An initial member's next step.</summary>
 public enum BootstrapAction
 {
     /// <summary>Keep exchanging statuses with the others.</summary>

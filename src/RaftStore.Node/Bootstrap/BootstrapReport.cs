@@ -8,7 +8,7 @@ namespace RaftStore.Node.Bootstrap;
 /// those that only need time.</summary>
 internal static class BootstrapReport
 {
-    /// <summary>How long a founder may be silent before the sentence calls it gone: several rounds of messages.</summary>
+    /// <summary>How long an initial member may be silent before the sentence calls it gone: several rounds of messages.</summary>
     private const long SilentAfterMs = 3000;
 
     public static string Describe(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity, long nowMs) =>

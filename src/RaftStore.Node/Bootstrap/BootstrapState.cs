@@ -22,16 +22,16 @@ public sealed class BootstrapState
 
     /// <summary>Starts from what is on disk.</summary>
     /// <param name="self">The node's name, life and addresses.</param>
-    /// <param name="discovery">Its search; null for a node that was given a list of founders or a cluster to join.</param>
+    /// <param name="discovery">Its search; null for a node that was given a list of initial members or a cluster to join.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
-    /// <param name="configured">The configured list of founders; null for none.</param>
+    /// <param name="configured">The configured list of initial members; null for none.</param>
     public BootstrapState(PeerInfo self, PeerDiscovery? discovery, NodeIdentity? identity, Configuration? configured)
     {
         _self = self;
         _discovery = discovery;
         _identity = identity;
 
-        // A formed node answers founders that were away. A forming one continues with the list on its disk.
+        // A formed node answers initial members that were away. A forming one continues with the list on its disk.
         bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || discovery is not null);
         _initialMembers = hasOwnList ? new Configuration(identity!.InitialMembers.Members) : configured;
         if (identity is { State: BootstrapPhase.Forming })
@@ -40,7 +40,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>The list with which founders are answered; null for none.</summary>
+    /// <summary>The list with which initial members are answered; null for none.</summary>
     public Configuration? InitialMembers
     {
         get
@@ -52,9 +52,9 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>How this node introduces itself to one that asks on the peer port. A node that searches knows the asker from now on.</summary>
-    /// <param name="sender">The asker's name.</param>
-    /// <param name="senderAddress">The asker's peer address as it gives it; may be empty.</param>
+    /// <summary>How this node introduces itself to one that asks on the peer port. A node that searches knows the sender from now on.</summary>
+    /// <param name="sender">The sender's name.</param>
+    /// <param name="senderAddress">The sender's peer address as it gives it; may be empty.</param>
     /// <param name="nowMs">The monotonic time.</param>
     public PeerInfo RespondToProbe(string sender, string senderAddress, long nowMs)
     {
@@ -102,7 +102,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this once the formation has ended, as <see cref="BootstrapTransition.Abort"/> asked, and can write nothing more to disk. Its list is
+    /// <summary>Call this once the bootstrap has ended, as <see cref="BootstrapTransition.Abort"/> asked, and can write nothing more to disk. Its list is
     /// dropped, unless it has reached the disk and so is this node's list forever.</summary>
     public void BootstrapAborted()
     {
@@ -116,7 +116,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this once the formation has made that identity durable.</summary>
+    /// <summary>Call this once the bootstrap has made that identity durable.</summary>
     public void IdentityWritten(NodeIdentity identity)
     {
         lock (_gate)

@@ -4,7 +4,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The only message between founders: the sender's status. It is sent repeatedly, so a lost message costs a moment and a duplicate does
+/// <summary>The only message between initial members: the sender's status. It is sent repeatedly, so a lost message costs a moment and a duplicate does
 /// nothing.</summary>
 public sealed record BootstrapStatus
 {
@@ -20,13 +20,13 @@ public sealed record BootstrapStatus
     /// <summary>Increases with every message of one <see cref="Incarnation"/>.</summary>
     public required long Sequence { get; init; }
 
-    /// <summary>The challenge that the receiver must echo for its next message to be believed.</summary>
+    /// <summary>The challenge that the receiver must echo for its next message to be trusted.</summary>
     public required ulong Challenge { get; init; }
 
     /// <summary>The receiver's last challenge that the sender has heard.</summary>
     public required ulong Echo { get; init; }
 
-    /// <summary>The sender's founding list, or the members of its cluster if <see cref="IsFormed"/>.</summary>
+    /// <summary>The sender's initial cluster, or the members of its cluster if <see cref="IsFormed"/>.</summary>
     public required Configuration InitialMembers { get; init; }
 
     /// <summary>The cluster that the sender is durably founding with exactly <see cref="InitialMembers"/>; none if there is no such cluster.</summary>
@@ -35,6 +35,6 @@ public sealed record BootstrapStatus
     /// <summary>True if the sender's cluster is formed.</summary>
     public required bool IsFormed { get; init; }
 
-    /// <summary>The founders that the sender has met: they are alive, have the same list, and are not formed.</summary>
+    /// <summary>The initial members that the sender has met: they are alive, have the same list, and are not formed.</summary>
     public required ImmutableArray<string> Met { get; init; }
 }

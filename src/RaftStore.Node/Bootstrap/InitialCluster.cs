@@ -3,12 +3,12 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Turns the founders in <c>--cluster</c> into a configuration. Only this class assigns their ids.</summary>
+/// <summary>Turns the initial members in <c>--cluster</c> into a configuration. Only this class assigns their ids.</summary>
 public static class InitialCluster
 {
-    /// <summary>Sorts the founders by name (ordinal) and gives them the ids 1…n. So every node with the same list, in whatever order, gives every
-    /// founder the same id.</summary>
-    /// <exception cref="ArgumentException">There is no founder, or a name occurs twice.</exception>
+    /// <summary>Sorts the initial members by name (ordinal) and gives them the ids 1…n. So every node with the same list, in whatever order, gives every
+    /// initial member the same id.</summary>
+    /// <exception cref="ArgumentException">There is no initial member, or a name occurs twice.</exception>
     public static Configuration Create(IEnumerable<(string Name, string PeerAddress)> initialMembers)
     {
         uint id = 0;
@@ -31,7 +31,7 @@ public static class InitialCluster
         return null;
     }
 
-    /// <summary>True if both have the same founders at the same addresses. Client addresses do not count, because <c>--cluster</c> does not give
+    /// <summary>True if both have the same initial members at the same addresses. Client addresses do not count, because <c>--cluster</c> does not give
     /// them.</summary>
     public static bool AreEqual(Configuration one, Configuration other) =>
         ReferenceEquals(one, other) || DescribeDifference(one, other, "this", "the other") is null;

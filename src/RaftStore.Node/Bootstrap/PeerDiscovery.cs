@@ -5,13 +5,13 @@ using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Finds founders or a cluster through DNS, for a node with an empty directory that was given a DNS name instead of a list. All founders end
-/// up with the same list. It does no I/O and reads no clock; its caller asks the nodes. Any thread may call it.</summary>
+/// <summary>Finds initial members or a cluster through DNS, for a node with an empty directory that was given a DNS name instead of a list. All initial members
+/// end up with the same list. It does no I/O and reads no clock; its caller asks the nodes. Any thread may call it.</summary>
 /// <remarks>
-/// <para>In each round the node asks every node that DNS lists, that it has met before, or that has asked it. Each answers with its <em>choice</em>: the
-/// list of founders that it supports. A node's choice is the list of a node that is already firm, or else the first N by name of all nodes it knows. A
-/// node becomes <em>firm</em>, and only then takes part in <see cref="BootstrapProtocol"/>, once every node it knows has answered with the same choice,
-/// in a round that began after it had that choice itself.</para>
+/// <para>In each round the node asks every node that DNS lists, that it has met before, or that has asked it. Each answers with its <em>choice</em>: the list
+/// of initial members that it supports. A node's choice is the list of a node that is already firm, or else the first N by name of all nodes it knows. A node
+/// becomes <em>firm</em>, and only then takes part in <see cref="BootstrapProtocol"/>, once every node it knows has answered with the same choice, in a round
+/// that began after it had that choice itself.</para>
 /// <para><b>Why two different lists are never both founded if a node of one has asked a node of the other:</b> let m found L and x found L'. Let P be
 /// the moment when each last adopted its choice, and r the moment when it then heard the other's; the choice stays the same after P. Say m has asked x.
 /// At that moment x's choice was L, so P(x) is later; and x knows m because m asked it. So x hears m's choice after P(x), which is after P(m). That choice
@@ -19,13 +19,13 @@ namespace RaftStore.Node.Bootstrap;
 /// </remarks>
 public sealed class PeerDiscovery
 {
-    /// <summary>Maximum number of nodes to ask in a round. If a DNS name lists more, it is not a name for founders.</summary>
+    /// <summary>Maximum number of nodes to ask in a round. If a DNS name lists more, it is not a name for initial members.</summary>
     public const int MaxProbed = 64;
 
     /// <summary>How long a node that DNS no longer lists may be silent before it is forgotten, in milliseconds.</summary>
     public const long ForgottenAfterMs = 60_000;
 
-    /// <summary>After this many rounds in which a founder has a different choice or does not answer, a firm node starts again.</summary>
+    /// <summary>After this many rounds in which an initial member has a different choice or does not respond, a firm node starts again.</summary>
     private const int MaxDissentingRounds = 3;
 
     private readonly Lock _gate = new();
@@ -44,7 +44,7 @@ public sealed class PeerDiscovery
     /// <param name="name">This node.</param>
     /// <param name="peerAddress">Its peer address, host:port.</param>
     /// <param name="incarnation">A random number for this start of the process.</param>
-    /// <param name="expect">The number of founders; 0 for a node that only joins.</param>
+    /// <param name="expect">The number of initial members; 0 for a node that only joins.</param>
     public PeerDiscovery(string name, string peerAddress, ulong incarnation, int expect)
     {
         _name = name;
@@ -53,12 +53,12 @@ public sealed class PeerDiscovery
         _expect = expect;
     }
 
-    /// <summary>The number of founders; 0 for a node that only joins.</summary>
+    /// <summary>The number of initial members; 0 for a node that only joins.</summary>
     public int Expect => _expect;
 
-    /// <summary>Answers a node that asks with this node's choice and whether it is firm. From now on this node knows the asker.</summary>
-    /// <param name="sender">The asker's name.</param>
-    /// <param name="peerAddress">The asker's peer address as it gives it; may be empty.</param>
+    /// <summary>Answers a node that asks with this node's choice and whether it is firm. From now on this node knows the sender.</summary>
+    /// <param name="sender">The sender's name.</param>
+    /// <param name="peerAddress">The sender's peer address as it gives it; may be empty.</param>
     /// <param name="nowMs">The monotonic time.</param>
     public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string peerAddress, long nowMs)
     {
@@ -243,7 +243,7 @@ public sealed class PeerDiscovery
         return _isPinned || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
     }
 
-    /// <summary>The node is no longer firm. It keeps its choice for now, which may change only when the formation has ended.</summary>
+    /// <summary>The node is no longer firm. It keeps its choice for now, which may change only when the bootstrap has ended.</summary>
     private DiscoveryStep Release()
     {
         _isFirm = false;
@@ -309,10 +309,10 @@ public sealed class PeerDiscovery
 
         public long HeardMs { get; } = heardMs;
 
-        /// <summary>Its last answer; null if it was never asked.</summary>
+        /// <summary>Its last response; null if it was never asked.</summary>
         public PeerInfo? Node { get; init; }
 
-        /// <summary>Whether it could be a founder, according to its answer.</summary>
+        /// <summary>Whether it could be an initial member, according to its response.</summary>
         public bool IsEligible => Node is { } node && IsCandidate(node);
 
         /// <summary>Whether it was asked in the last round.</summary>

@@ -31,10 +31,10 @@ public sealed record PeerInfo
     /// <summary>The number of its data directory if it is waiting to join; otherwise 0.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>How many founders it is looking for; 0 if none.</summary>
+    /// <summary>How many initial members it is looking for; 0 if none.</summary>
     public int Expect { get; init; }
 
-    /// <summary>Its choice: the list of founders that it supports; null if it knows too few nodes.</summary>
+    /// <summary>Its choice: the list of initial members that it supports; null if it knows too few nodes.</summary>
     public Configuration? InitialMembers { get; init; }
 
     /// <summary>True if it keeps <see cref="InitialMembers"/> until the others disagree.</summary>

@@ -4,10 +4,10 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>How a node introduces itself in the answer to an inquiry on its peer port.</summary>
+/// <summary>How a node introduces itself in the response to a probe on its peer port.</summary>
 public static class ProbeResponse
 {
-    /// <summary>Makes the answer.</summary>
+    /// <summary>Makes the response.</summary>
     public static HandshakeResponse Create(PeerInfo self, uint version)
     {
         return new HandshakeResponse
@@ -29,7 +29,7 @@ public static class ProbeResponse
         };
     }
 
-    /// <summary>Reads an answer.</summary>
+    /// <summary>Reads a response.</summary>
     /// <exception cref="HandshakeException">It is a refusal, or malformed.</exception>
     public static PeerInfo Parse(HandshakeResponse response)
     {

@@ -4,10 +4,10 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Converts questions and answers about changes that only the leader can make, to and from protobuf.</summary>
+/// <summary>Converts requests and responses about changes that only the leader can make, to and from protobuf.</summary>
 internal static class AdminCodec
 {
-    /// <summary>Means that the receiver of the question does not lead.</summary>
+    /// <summary>Means that the receiver of the request does not lead.</summary>
     private const uint NotLeader = uint.MaxValue;
 
     private const int MaxNameLength = 63;

@@ -45,7 +45,7 @@ internal static class ForwardCodec
         return writer.Finish();
     }
 
-    /// <summary>Encodes a question.</summary>
+    /// <summary>Encodes a request.</summary>
     public static PeerFrame Encode(Envelope envelope, ForwardQuery query)
     {
         FrameWriter writer = new(FrameKind.ForwardQuery, envelope, sizeof(uint) + (query.Ids.Count * sizeof(ulong)));

@@ -4,7 +4,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Encodes state hashes: i64 index, u64 lower and u64 upper half of the hash, u32 its format, u8 whether an answer is wanted.</summary>
+/// <summary>Encodes state hashes: i64 index, u64 lower and u64 upper half of the hash, u32 its format, u8 whether a response is wanted.</summary>
 internal static class StateHashCodec
 {
     private const int MessageBytes = 29;

@@ -9,8 +9,8 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Continuously compares this node's state with the others', using the hashes at equal applied indexes. A node that finds itself wrong goes
-/// into quarantine. Pump thread.</summary>
+/// <summary>Continuously compares this node's state with the others', using the hashes at equal applied indexes. A node that finds itself wrong goes into
+/// quarantine. Event loop only.</summary>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
     /// <summary>How often each member reports its hash, even without news, so that lost messages, new connections and an idle cluster need no special

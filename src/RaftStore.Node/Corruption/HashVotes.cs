@@ -16,10 +16,10 @@ internal sealed class HashVotes
     /// <summary>True if another member's hash differs from this node's.</summary>
     public bool IsDisputed => Own is { } own && _hashes.Values.Any(hash => hash != own);
 
-    /// <summary>Decides who is wrong. A majority of the members is right. If none agrees by the time limit, a majority of the answers is right,
-    /// provided that there are three or more. Otherwise every member that differs from another one stops.</summary>
+    /// <summary>Decides who is wrong. A majority of the members is right. If none agrees by the time limit, a majority of the responses is right, provided that
+    /// there are three or more. Otherwise every member that differs from another one stops.</summary>
     /// <param name="members">The number of members.</param>
-    /// <param name="isOver">True if the time for answers is over.</param>
+    /// <param name="isOver">True if the time for responses is over.</param>
     /// <param name="verdict">Why this node is wrong; null if it is right.</param>
     /// <returns>False if it is too early to decide.</returns>
     public bool TryDecide(long index, int members, bool isOver, out DivergenceReport? verdict)

@@ -9,13 +9,13 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Keeps the mark of a quarantine on disk, and replaces a quarantined node's state with the leader's. Pump thread.</summary>
+/// <summary>Keeps the mark of a quarantine on disk, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
 /// <remarks>
-/// Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that entry or a later one can then replace the state,
-/// and the entries that were held back follow. The log, term and vote are never touched, so this node keeps acknowledging and voting. The leader's
-/// answer is a snapshot, sent in many messages over a long time. Therefore the request is not one of <see cref="PeerRpc"/>, which expect
-/// one answer by a deadline. It is repeated if the leader changes or no chunk arrives for a while. The mark is removed last, once the leader's
-/// snapshot is durable and in use. A crash at any point leaves either the mark or a repaired state.
+/// Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that entry or a later one can then replace the state, and the
+/// entries that were held back follow. The log, term and vote are never touched, so this node keeps acknowledging and voting. The leader's response is a
+/// snapshot, sent in many messages over a long time. Therefore the request is not one of <see cref="PeerRpc"/>, which expect one response by a deadline. It is
+/// repeated if the leader changes or no chunk arrives for a while. The mark is removed last, once the leader's snapshot is durable and in use. A crash at any
+/// point leaves either the mark or a repaired state.
 /// </remarks>
 internal sealed class StateRepair : LoopComponent
 {
@@ -68,7 +68,7 @@ internal sealed class StateRepair : LoopComponent
 
     private bool IsFetching => _status.Stage is RepairStage.Waiting or RepairStage.Receiving;
 
-    /// <summary>Starts a repair for an operator, unless one is under way.</summary>
+    /// <summary>Starts a repair for an operator, unless one is in progress.</summary>
     /// <param name="trusts">True to accept this node's state as it is, instead of copying the leader's.</param>
     /// <returns><see cref="AdminResult.Repairing"/>, or why not; <see cref="AdminResult.TimedOut"/> if no leader is known.</returns>
     public AdminResult Begin(bool trusts)
@@ -155,7 +155,7 @@ internal sealed class StateRepair : LoopComponent
 
         if (_context.NowMs - _lastActivityMs >= RestartMs)
         {
-            // This pass applies the entries held back, and the next tick starts again.
+            // This iteration applies the entries held back, and the next tick starts again.
             _context.Core.IsApplyPaused = false;
             _status = default;
         }

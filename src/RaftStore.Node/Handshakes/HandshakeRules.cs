@@ -32,7 +32,7 @@ public static class HandshakeRules
     /// <summary>The longest reason of a refusal that is shown, in characters, because a stranger may have written it.</summary>
     public const int MaxReasonLength = 1024;
 
-    /// <summary>The hello for a member, on one of its channels.</summary>
+    /// <summary>The handshake request for a member, on one of its channels.</summary>
     public static HandshakeRequest CreateRequest(PeerIdentity self, Member target, PeerChannel channel) => new()
     {
         MinVersion = MinVersion,
@@ -47,7 +47,7 @@ public static class HandshakeRules
         PeerAddress = self.PeerAddress,
     };
 
-    /// <summary>The hello from one founder to another.</summary>
+    /// <summary>The handshake request from one initial member to another.</summary>
     public static HandshakeRequest CreateBootstrapRequest(PeerIdentity self, string targetName) => new()
     {
         MinVersion = MinVersion,
@@ -59,7 +59,7 @@ public static class HandshakeRules
         PeerAddress = self.PeerAddress,
     };
 
-    /// <summary>The hello that asks who is there.</summary>
+    /// <summary>The handshake request that asks who is there.</summary>
     public static HandshakeRequest CreateProbe(PeerIdentity sender) => new()
     {
         MinVersion = MinVersion,
@@ -70,11 +70,11 @@ public static class HandshakeRules
         PeerAddress = sender.PeerAddress,
     };
 
-    /// <summary>Answers a hello. For an inquiry, it only decides whether to answer; <see cref="ProbeResponse.Create"/> makes that answer.</summary>
-    /// <param name="request">The hello from the other side.</param>
+    /// <summary>Answers a handshake request. For a probe, it only decides whether to respond; <see cref="ProbeResponse.Create"/> makes that response.</summary>
+    /// <param name="request">The handshake request from the other side.</param>
     /// <param name="self">This node.</param>
     /// <param name="members">The members as of the last applied entry; null while the cluster is forming.</param>
-    /// <param name="canBootstrap">Whether this node has a list of founders with which to answer another founder.</param>
+    /// <param name="canBootstrap">Whether this node has a list of initial members with which to answer another initial member.</param>
     public static HandshakeResponse Respond(HandshakeRequest request, PeerIdentity self, Configuration? members, bool canBootstrap = true)
     {
         bool isMalformed = request.SenderName.Length is 0 or > MaxNameLength || request.TargetName.Length > MaxNameLength
@@ -115,8 +115,8 @@ public static class HandshakeRules
         return RespondToMember(request, self, members);
     }
 
-    /// <summary>Checks the answer to this node's own hello.</summary>
-    /// <exception cref="HandshakeException">It is a refusal, or does not come from the node that the hello was for.</exception>
+    /// <summary>Checks the response to this node's own handshake request.</summary>
+    /// <exception cref="HandshakeException">It is a refusal, or does not come from the node that the handshake request was for.</exception>
     public static void CheckResponse(HandshakeResponse response, HandshakeRequest request)
     {
         if (response.Refusal != HandshakeRefusal.None)
@@ -139,7 +139,7 @@ public static class HandshakeRules
         }
     }
 
-    /// <summary>The channel in a member's hello.</summary>
+    /// <summary>The channel in a member's handshake request.</summary>
     public static PeerChannel ToChannel(HandshakeChannel channel) => channel switch
     {
         HandshakeChannel.Control => PeerChannel.Control,
@@ -148,7 +148,7 @@ public static class HandshakeRules
         _ => throw new ArgumentOutOfRangeException(nameof(channel), channel, "Not a member's channel."),
     };
 
-    /// <summary>The answer to a node with a certificate that is on no member list.</summary>
+    /// <summary>The response to a node with a certificate that is on no member list.</summary>
     public static HandshakeResponse RefuseUnlisted(HandshakeRequest request, PeerIdentity self) => Refuse(self, HandshakeRefusal.Sender,
         $"neither {self.Name} nor any member that it reaches lists {request.SenderName}. If that node really joined while {self.Name} was away, start one of "
         + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate");

@@ -5,7 +5,7 @@ using RaftStore.Node.StateMachine;
 namespace RaftStore.Node.Jobs;
 
 /// <summary>Makes old history expire even if nobody writes. Only entries drop history or advance the cluster time, so that all nodes do the same. If no entries
-/// come, the leader appends empty ones for as long as history is due to expire. Pump thread.</summary>
+/// come, the leader appends empty ones for as long as history is due to expire. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
     /// <summary>Pause between two entries that only drop history. One entry makes up for at most 32 ms, so a longer pause would drop less.</summary>

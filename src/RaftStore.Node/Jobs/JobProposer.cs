@@ -6,8 +6,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Proposes the commands of one background job on the leader. There is one at a time: while it is under way, the job does not see its effect yet,
-/// and would propose the same again. Pump thread.</summary>
+/// <summary>Proposes the commands of one background job on the leader. There is one at a time: while it is in progress, the job does not see its effect yet,
+/// and would propose the same again. Event loop only.</summary>
 internal sealed class JobProposer(LoopContext context, LogState log, Applier applier)
 {
     private readonly ReadOnlyMemory<byte>[] _command = new ReadOnlyMemory<byte>[1];
@@ -18,7 +18,7 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     public bool IsFree => context.IsLeader && applier.Store is not null && applier.Last.Term == context.Core.Term
         && (_last.Term != context.Core.Term || _last.Index <= applier.Last.Index);
 
-    /// <summary>Proposes a command, if the job <see cref="IsFree"/> and there is room for it. Call it again in a later pass if not.</summary>
+    /// <summary>Proposes a command, if the job <see cref="IsFree"/> and there is room for it. Call it again in a later iteration if not.</summary>
     /// <returns>True if it is in this leader's log. It may still be lost if another node takes over; that leader's job then sees that it is missing.</returns>
     public bool TryPropose<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct

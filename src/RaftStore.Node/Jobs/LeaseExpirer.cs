@@ -4,8 +4,8 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Ends leases in time, and forgets old results of writes with an idempotency key. Only an entry can do that, so that
-/// all nodes agree, and only the leader proposes it. Pump thread.</summary>
+/// <summary>Ends leases in time, and forgets old results of writes with an idempotency key. Only an entry can do that, so that all nodes agree, and only the
+/// leader proposes it. Event loop only.</summary>
 internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
     /// <summary>While there are leases, an entry advances the cluster time at least this often, so that every node can say how long a lease still

@@ -6,7 +6,7 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>On the leader: raises the <see cref="RulesVersion"/> to the highest one that all members support, learners included. Pump thread.</summary>
+/// <summary>On the leader: raises the <see cref="RulesVersion"/> to the highest one that all members support, learners included. Event loop only.</summary>
 /// <remarks>All must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
 internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {

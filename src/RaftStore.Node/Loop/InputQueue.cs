@@ -3,18 +3,18 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>All inputs waiting for the pump, in order of arrival. Any thread adds; the pump takes everything at once by swapping two arrays under a short lock.
-/// Callers are limited by number and bytes, frames by bytes. All other inputs report on work that is itself limited.</summary>
+/// <summary>All inputs waiting for the event loop, in order of arrival. Any thread adds; the event loop takes everything at once by swapping two arrays under a
+/// short lock. Callers are limited by number and bytes, frames by bytes. All other inputs report on work that is itself limited.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
     /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, which the protocol handles like any
     /// loss.</summary>
     public const long MaxFrameBytes = 64L << 20;
 
-    /// <summary>Maximum number of questions about the cluster that may wait.</summary>
+    /// <summary>Maximum number of requests about the cluster that may wait.</summary>
     public const int MaxControlRequests = 256;
 
-    // A plain object rather than a Lock: the pump waits on it.
+    // A plain object rather than a Lock: the event loop waits on it.
     private readonly object _gate = new();
     private object[] _filling = new object[256];
     private object[] _taken = new object[256];
@@ -86,7 +86,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds writes from another member, which arrived in a frame of that length. If they must be refused, the pump sends the refusal.</summary>
+    /// <summary>Adds writes from another member, which arrived in a frame of that length. If they must be refused, the event loop sends the refusal.</summary>
     /// <returns>False if they were dropped because too many bytes are waiting.</returns>
     public bool TryAdd(ForwardRequest request, int frameBytes)
     {
@@ -129,7 +129,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds a question, unless too many are waiting or the node has stopped.</summary>
+    /// <summary>Adds a request, unless too many are waiting or the node has stopped.</summary>
     public bool TryAdd(DescribeClusterInput input) => TryAddControlRequest(input);
 
     /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
@@ -138,7 +138,7 @@ internal sealed class InputQueue(NodeOptions options)
     /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
     public bool TryAdd(CaptureInput capture) => TryAddControlRequest(capture);
 
-    /// <summary>Returns everything that arrived since the last call; valid until the next. Pump thread.</summary>
+    /// <summary>Returns everything that arrived since the last call; valid until the next. Event loop only.</summary>
     public ReadOnlySpan<object> TakeAll()
     {
         Array.Clear(_taken, 0, _takenCount);
@@ -164,7 +164,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Waits until there is input, the queue is stopped, or the time is up. Pump thread.</summary>
+    /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
     /// <param name="forReads">False if new reads need not end this wait, because they would have to wait for something else anyway.</param>
     /// <returns>True if there is input.</returns>
     public bool Wait(int timeoutMs, bool forReads = true)
@@ -245,7 +245,7 @@ internal sealed class InputQueue(NodeOptions options)
         _filling[_filled++] = input;
         if (_isLoopWaiting && wakesLoop)
         {
-            // Wake the pump only once, however much arrives before it runs.
+            // Wake the event loop only once, however much arrives before it runs.
             _isLoopWaiting = false;
             Monitor.Pulse(_gate);
         }
@@ -256,5 +256,5 @@ internal sealed class InputQueue(NodeOptions options)
 /// <param name="Waiters">Callers with unfinished requests.</param>
 /// <param name="HeldBytes">Bytes of their commands.</param>
 /// <param name="FrameBytes">Bytes of waiting frames.</param>
-/// <param name="ControlRequests">Waiting questions.</param>
+/// <param name="ControlRequests">Waiting requests.</param>
 internal readonly record struct InputLoad(int Waiters, long HeldBytes, long FrameBytes, int ControlRequests);

@@ -3,7 +3,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Maps each type of input to the parts of the pump that handle it, with one lookup per input. Pump thread.</summary>
+/// <summary>Maps each type of input to the parts of the event loop that handle it, with one lookup per input. Event loop only.</summary>
 internal sealed class InputRouter(RaftNode core)
 {
     private readonly Dictionary<Type, Action<object>> _handlers = [];

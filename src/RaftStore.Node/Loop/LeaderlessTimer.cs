@@ -2,8 +2,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Measures how long there has been no leader. Requests wait while an election is under way. But after the shortest and the longest election timeout
-/// together, this node can probably not reach a majority, and callers are told at once to ask another node. Pump thread.</summary>
+/// <summary>Measures how long there has been no leader. Requests wait while an election is in progress. But after the shortest and the longest election timeout
+/// together, this node can probably not reach a majority, and callers are told at once to ask another node. Event loop only.</summary>
 internal sealed class LeaderlessTimer(LoopContext context) : LoopComponent
 {
     private readonly long _timeoutMs = (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;

@@ -5,7 +5,7 @@ using RaftStore.Storage.Wal;
 namespace RaftStore.Node.Loop;
 
 /// <summary>Reads old log entries from disk for followers that need them, piece by piece, in the order in which the core asks. It has its own thread, so that
-/// neither the pump nor the log waits for it; in a simulation, the simulator calls it.</summary>
+/// neither the event loop nor the log waits for it; in a simulation, the simulator calls it.</summary>
 public sealed class LogFetchWorker
 {
     private readonly object _gate = new();
@@ -57,7 +57,7 @@ public sealed class LogFetchWorker
         }
     }
 
-    /// <summary>Reads the next piece and passes it to the pump.</summary>
+    /// <summary>Reads the next piece and passes it to the event loop.</summary>
     /// <returns>False if there was nothing to read.</returns>
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
     public bool RunOnce()

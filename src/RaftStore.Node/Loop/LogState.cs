@@ -7,7 +7,7 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>The pump's view of the log on disk: pending requests, free space, duration of syncs. Pump thread.</summary>
+/// <summary>The event loop's view of the log on disk: pending requests, free space, duration of syncs. Event loop only.</summary>
 internal sealed class LogState
 {
     /// <summary>A record's header and padding, plus the batch's own header.</summary>

@@ -2,8 +2,8 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>One job of the pump, with its own file and a row in <see cref="LoopComponents"/>. It overrides the methods that it needs. A pass calls them in the order
-/// below, each on every part before the next. Pump thread.</summary>
+/// <summary>One job of the event loop, with its own file and a row in <see cref="LoopComponents"/>. It overrides the methods that it needs. An iteration calls
+/// them in the order below, each on every part before the next. Event loop only.</summary>
 internal abstract class LoopComponent
 {
     /// <summary>Registers the inputs that this part handles. Called once.</summary>
@@ -16,7 +16,8 @@ internal abstract class LoopComponent
     {
     }
 
-    /// <summary>Called after all inputs of the pass. The part may propose or ask the core for something, which is then carried out in the same pass.</summary>
+    /// <summary>Called after all inputs of the iteration. The part may propose or ask the core for something, which is then carried out in the same
+    /// iteration.</summary>
     public virtual void Submit()
     {
     }
@@ -26,7 +27,8 @@ internal abstract class LoopComponent
     {
     }
 
-    /// <summary>Called at the end of the pass. Callers answered through <see cref="LoopContext.Respond"/> continue after the node's status is updated.</summary>
+    /// <summary>Called at the end of the iteration. Callers answered through <see cref="LoopContext.Respond"/> continue after the node's status is
+    /// updated.</summary>
     public virtual void EndIteration()
     {
     }

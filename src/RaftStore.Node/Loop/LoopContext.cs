@@ -5,7 +5,7 @@ using RaftStore.Raft.Core;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>What the pump's parts share. Pump thread.</summary>
+/// <summary>The state that all loop components share. Event loop only.</summary>
 internal sealed class LoopContext
 {
     private readonly List<Action> _responses = [];
@@ -58,7 +58,7 @@ internal sealed class LoopContext
     /// <summary>This node.</summary>
     public NodeId Self => Options.Raft.Id;
 
-    /// <summary>The time of this pass, in monotonic milliseconds.</summary>
+    /// <summary>The time of this iteration, in monotonic milliseconds.</summary>
     public long NowMs { get; set; }
 
     public bool IsLeader => Core.Role == RaftRole.Leader;
@@ -76,10 +76,10 @@ internal sealed class LoopContext
         }
     }
 
-    /// <summary>Counts a caller that has stopped waiting. The input queue is told at the end of the pass.</summary>
+    /// <summary>Counts a caller that has stopped waiting. The input queue is told at the end of the iteration.</summary>
     public void ReleaseWaiter() => _releasedWaiters++;
 
-    /// <summary>Releases a write's bytes. The input queue is told at the end of the pass.</summary>
+    /// <summary>Releases a write's bytes. The input queue is told at the end of the iteration.</summary>
     public void ReleaseBytes(WriteWaiter write)
     {
         _releasedBytes += write.HeldBytes;
@@ -89,10 +89,10 @@ internal sealed class LoopContext
     /// <summary>Releases this many bytes.</summary>
     public void ReleaseBytes(long bytes) => _releasedBytes += bytes;
 
-    /// <summary>Answers a caller at the end of the pass, when the node's status is up to date. It allocates, so use it only for rare requests.</summary>
+    /// <summary>Answers a caller at the end of the iteration, when the node's status is up to date. It allocates, so use it only for rare requests.</summary>
     public void Respond<T>(TaskCompletionSource<T> caller, T response) => _responses.Add(() => caller.TrySetResult(response));
 
-    /// <summary>Ends the pass: callers continue, and the input queue has room again.</summary>
+    /// <summary>Ends the iteration: callers continue, and the input queue has room again.</summary>
     public void EndIteration()
     {
         if (_releasedWaiters > 0 || _releasedBytes > 0)

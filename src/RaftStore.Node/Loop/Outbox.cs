@@ -6,7 +6,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Sends messages to the other members. Pump thread.</summary>
+/// <summary>Sends messages to the other members. Event loop only.</summary>
 internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Counters counters)
 {
     /// <summary>Sends a message.</summary>

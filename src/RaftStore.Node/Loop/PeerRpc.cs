@@ -4,16 +4,16 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Sends questions to other members and waits for the answers, and remembers this node's own answers for a while. Meant for rare requests:
-/// each question has its own task. Forwarded writes travel in batches (<see cref="Forwarder"/>), and a state as a snapshot
-/// (<see cref="Corruption.StateRepair"/>). Pump thread.</summary>
+/// <summary>Sends requests to other members and waits for the responses, and remembers this node's own responses for a while. Meant for rare requests: each
+/// request has its own task. Forwarded writes travel in batches (<see cref="Forwarder"/>), and a state as a snapshot (<see cref="Corruption.StateRepair"/>).
+/// Event loop only.</summary>
 internal sealed class PeerRpc(LoopContext context) : LoopComponent
 {
-    /// <summary>Maximum number of pending questions. They come from callers, and the input queue admits no more than this
+    /// <summary>Maximum number of pending requests. They come from callers, and the input queue admits no more than this
     /// (<see cref="InputQueue.MaxControlRequests"/>).</summary>
     public const int MaxPending = InputQueue.MaxControlRequests;
 
-    /// <summary>Maximum number of answers to remember. Only operators' requests must not be carried out twice, and few of them come while a frame is on its
+    /// <summary>Maximum number of responses to remember. Only operators' requests must not be carried out twice, and few of them come while a frame is on its
     /// way.</summary>
     private const int MaxResponses = 64;
 
@@ -21,11 +21,11 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
     private readonly List<PeerRpcRequest> _accepted = [];
     private readonly Queue<PeerRpcResponse> _responses = new(MaxResponses);
 
-    /// <summary>The number of pending questions.</summary>
+    /// <summary>The number of pending requests.</summary>
     public int Count => _pending.Count;
 
-    /// <summary>Asks a member, then calls <paramref name="callback"/> once: with the answer, or with null at the deadline or when the node stops.</summary>
-    /// <returns>False if the question certainly did not leave; <paramref name="callback"/> is not called then.</returns>
+    /// <summary>Asks a member, then calls <paramref name="callback"/> once: with the response, or with null at the deadline or when the node stops.</summary>
+    /// <returns>False if the request certainly did not leave; <paramref name="callback"/> is not called then.</returns>
     public bool TrySend<TResponse>(PeerRpcRequest request, long deadlineMs, Action<TResponse?> callback)
         where TResponse : PeerRpcResponse
     {
@@ -38,10 +38,11 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
         return true;
     }
 
-    /// <summary>Stops waiting for an answer.</summary>
+    /// <summary>Stops waiting for a response.</summary>
     public void Cancel(PeerRpcRequest request) => _pending.RemoveAll(call => call.Request.Id == request.Id);
 
-    /// <summary>Handles an answer. A part that asks questions registers this method in <see cref="LoopComponent.Register"/> for the type of its answers.</summary>
+    /// <summary>Handles a response. A part that asks requests registers this method in <see cref="LoopComponent.Register"/> for the type of its
+    /// answers.</summary>
     public void Handle(PeerRpcResponse response)
     {
         int index = _pending.FindIndex(call => call.Request.Id == response.Id && call.Request.To == response.From && call.ResponseType == response.GetType());
@@ -51,9 +52,9 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
         }
     }
 
-    /// <summary>Accepts a question that must not be carried out twice. A frame may arrive twice, and the second attempt would fail because of the
+    /// <summary>Accepts a request that must not be carried out twice. A frame may arrive twice, and the second attempt would fail because of the
     /// first.</summary>
-    /// <returns>False if the question came before. Its answer is then sent again, or will follow.</returns>
+    /// <returns>False if the request came before. Its response is then sent again, or will follow.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
         if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))
@@ -74,8 +75,8 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
         return true;
     }
 
-    /// <summary>Answers an accepted question.</summary>
-    /// <param name="remember">False if nothing was done, so that the question counts as new if it arrives again.</param>
+    /// <summary>Answers an accepted request.</summary>
+    /// <param name="remember">False if nothing was done, so that the request counts as new if it arrives again.</param>
     public void Respond(PeerRpcResponse response, bool remember)
     {
         if (remember)

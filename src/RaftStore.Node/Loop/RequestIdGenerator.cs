@@ -3,8 +3,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Numbers that are never repeated, not even by a later run of this node, because a late answer to an earlier run must not match a request
-/// of this one. The upper half is drawn at random for each run, and again when the lower half, a counter, is used up.</summary>
+/// <summary>Numbers that are never repeated, not even by a later run of this node, because a late response to an earlier run must not match a request of this
+/// one. The upper half is drawn at random for each run, and again when the lower half, a counter, is used up.</summary>
 internal sealed class RequestIdGenerator
 {
     private ulong _random;

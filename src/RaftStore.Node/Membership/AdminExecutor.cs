@@ -8,7 +8,7 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Node.Membership;
 
 /// <summary>Carries out cluster changes, for callers on this node and for other members. As leader it changes the members and transfers leadership; any member
-/// repairs its own state. A change that has to wait for an earlier one is retried until its deadline. Pump thread.</summary>
+/// repairs its own state. A change that has to wait for an earlier one is retried until its deadline. Event loop only.</summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
     /// <summary>Maximum number of tasks. Further requests from other members are refused. A few are enough, because only people change a cluster.</summary>
@@ -76,8 +76,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         }
     }
 
-    /// <summary>Handles another member's question. It must be for this node, or for the leader of exactly that term, because the asking node may ask
-    /// another leader in a later one.</summary>
+    /// <summary>Handles another member's request. It must be for this node, or for the leader of exactly that term, because the asking node may ask another
+    /// leader in a later one.</summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -246,7 +246,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     }
 }
 
-/// <summary>A cluster change that this node carries out. Pump thread.</summary>
+/// <summary>A cluster change that this node carries out. Event loop only.</summary>
 /// <param name="action">The change.</param>
 /// <param name="isRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
 /// <param name="deadlineMs">When the caller stops waiting.</param>

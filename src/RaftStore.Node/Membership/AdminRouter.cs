@@ -6,11 +6,11 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Handles cluster changes requested by callers on this node. Passes each to <see cref="AdminExecutor"/> if this node can do it, otherwise to
-/// the leader, or to the member that needs a repair. A request that has to wait for a leader is retried until its deadline. Pump thread.</summary>
+/// <summary>Handles cluster changes requested by callers on this node. Passes each to <see cref="AdminExecutor"/> if this node can do it, otherwise to the
+/// leader, or to the member that needs a repair. A request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
 /// <remarks>
-/// If the leader is lost, the change is retried with the next one. This is safe: a question is valid for one term, and once a later leader's first
-/// entry commits, nothing more can come from earlier terms. So that leader either finds the change done, or starts it.
+/// If the leader is lost, the change is retried with the next one. This is safe: a request is valid for one term, and once a later leader's first entry
+/// commits, nothing more can come from earlier terms. So that leader either finds the change done, or starts it.
 /// </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
@@ -71,7 +71,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Stops waiting for answers from a leader that no longer leads.</summary>
+    /// <summary>Stops waiting for responses from a leader that no longer leads.</summary>
     public override void EndIteration()
     {
         for (int i = _requests.Count - 1; i >= 0; i--)
@@ -126,7 +126,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Handles an answer; null if the receiver did nothing because it does not lead.</summary>
+    /// <summary>Handles a response; null if the receiver did nothing because it does not lead.</summary>
     private void HandleOutcome(PendingAdminRequest pending, AdminOutcome? outcome)
     {
         if (outcome is not { } known)
@@ -166,7 +166,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
     }
 }
 
-/// <summary>A cluster change that a caller on this node has requested. Pump thread.</summary>
+/// <summary>A cluster change that a caller on this node has requested. Event loop only.</summary>
 internal sealed class PendingAdminRequest(AdminInput input)
 {
     public AdminAction Action { get; } = input.Action;
@@ -181,7 +181,7 @@ internal sealed class PendingAdminRequest(AdminInput input)
     /// <summary>True while a node is carrying it out.</summary>
     public bool IsInProgress { get; set; }
 
-    /// <summary>The question sent to another member; null if there is none.</summary>
+    /// <summary>The request sent to another member; null if there is none.</summary>
     public AdminRequest? Sent { get; set; }
 
     /// <summary>The term in which it was last started or asked for.</summary>

@@ -16,10 +16,10 @@ internal sealed record TransferLeadership(NodeId Target) : AdminAction;
 internal sealed record RepairState(NodeId Member, bool Trusts) : AdminAction;
 
 /// <summary>Asks the leader of that term to carry out an action, or the member itself if it is a repair.</summary>
-/// <param name="TimeoutMs">How long the sender waits for the answer, in milliseconds.</param>
+/// <param name="TimeoutMs">How long the sender waits for the response, in milliseconds.</param>
 /// <param name="IsRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
 internal sealed record AdminRequest(NodeId From, NodeId To, long Term, ulong Id, long TimeoutMs, bool IsRepeated, AdminAction Action)
     : PeerRpcRequest(From, To, Term, Id);
 
-/// <summary>The answer to that question. It has no outcome if the receiver is not responsible and did nothing.</summary>
+/// <summary>The response to that request. It has no outcome if the receiver is not responsible and did nothing.</summary>
 internal sealed record AdminResponse(NodeId From, NodeId To, long Term, ulong Id, AdminOutcome? Outcome) : PeerRpcResponse(From, To, Term, Id);

@@ -7,11 +7,11 @@ namespace RaftStore.Node.Messages;
 [ProtoContract]
 public sealed record AdminRequestRecord
 {
-    /// <summary>Repeated in the answer.</summary>
+    /// <summary>Repeated in the response.</summary>
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
-    /// <summary>How long the sender waits for the answer, in milliseconds.</summary>
+    /// <summary>How long the sender waits for the response, in milliseconds.</summary>
     [ProtoMember(2)]
     public uint TimeoutMs { get; init; }
 
@@ -124,7 +124,7 @@ public sealed record RepairRecord
     public bool Trusts { get; init; }
 }
 
-/// <summary>The answer to an <see cref="AdminRequestRecord"/>.</summary>
+/// <summary>The response to an <see cref="AdminRequestRecord"/>.</summary>
 [ProtoContract]
 public sealed record AdminResponseRecord
 {

@@ -6,7 +6,7 @@ namespace RaftStore.Node.Messages;
 /// <summary>Asks the leader what it knows of the cluster.</summary>
 internal sealed record ClusterStatusRequest(NodeId From, NodeId To, long Term, ulong Id) : PeerRpcRequest(From, To, Term, Id);
 
-/// <summary>The leader's answer; null if the receiver of the question does not lead.</summary>
+/// <summary>The leader's response; null if the receiver of the request does not lead.</summary>
 internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, ulong Id, ClusterView? View) : PeerRpcResponse(From, To, Term, Id)
 {
     /// <summary>The newest rules that the sender supports, whether it leads or not; 0 from a build that knows no versions.</summary>

@@ -8,12 +8,12 @@ namespace RaftStore.Node.Messages;
 [ProtoContract]
 public sealed record ClusterStatusRequestRecord
 {
-    /// <summary>Repeated in the answer.</summary>
+    /// <summary>Repeated in the response.</summary>
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 }
 
-/// <summary>The answer to a <see cref="ClusterStatusRequestRecord"/>.</summary>
+/// <summary>The response to a <see cref="ClusterStatusRequestRecord"/>.</summary>
 [ProtoContract]
 public sealed record ClusterStatusResponseRecord
 {
@@ -61,7 +61,7 @@ public sealed record MemberStatusRecord
     [ProtoMember(3, DataFormat = DataFormat.ZigZag)]
     public long AppliedIndex { get; init; }
 
-    /// <summary>Milliseconds since its last answer.</summary>
+    /// <summary>Milliseconds since its last response.</summary>
     [ProtoMember(4, DataFormat = DataFormat.ZigZag)]
     public long LastContactMs { get; init; }
 

@@ -48,7 +48,7 @@ internal readonly record struct ForwardedResult(ulong Id, ForwardOutcome Outcome
 /// perhaps lost. It uses the same connection as the commands, so that it arrives after them.</summary>
 internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnlyList<ulong> Ids) : Message(From, To, Term)
 {
-    /// <summary>Maximum number of commands in one question. Their answers, of at most 2 KiB each, must leave room for heartbeats on the control
+    /// <summary>Maximum number of commands in one request. Their responses, of at most 2 KiB each, must leave room for heartbeats on the control
     /// channel.</summary>
     public const int MaxIds = 128;
 }

@@ -4,7 +4,8 @@ using ProtoBuf;
 namespace RaftStore.Node.Messages;
 
 /// <summary>The first message on a connection, from the node that opened it.</summary>
-/// <remarks>Every version must be able to read this and the answer, to find out which version both support. Never remove a field or reuse its number.</remarks>
+/// <remarks>Every version must be able to read this and the response, to find out which version both support. Never remove a field or reuse its
+/// number.</remarks>
 [ProtoContract]
 public sealed record HandshakeRequest
 {
@@ -16,11 +17,11 @@ public sealed record HandshakeRequest
     [ProtoMember(2)]
     public uint MaxVersion { get; init; }
 
-    /// <summary>0 on the formation channel.</summary>
+    /// <summary>0 on the bootstrap channel.</summary>
     [ProtoMember(3, DataFormat = DataFormat.FixedSize)]
     public ulong ClusterId { get; init; }
 
-    /// <summary>0 on the formation channel.</summary>
+    /// <summary>0 on the bootstrap channel.</summary>
     [ProtoMember(4)]
     public uint SenderId { get; init; }
 
@@ -28,11 +29,11 @@ public sealed record HandshakeRequest
     [ProtoMember(5), DefaultValue("")]
     public string SenderName { get; init; } = "";
 
-    /// <summary>The id of the node that the sender wants to reach; 0 on the formation channel.</summary>
+    /// <summary>The id of the node that the sender wants to reach; 0 on the bootstrap channel.</summary>
     [ProtoMember(6)]
     public uint TargetId { get; init; }
 
-    /// <summary>The name of that node; an inquiry may leave it empty.</summary>
+    /// <summary>The name of that node; a probe may leave it empty.</summary>
     [ProtoMember(7), DefaultValue("")]
     public string TargetName { get; init; } = "";
 
@@ -64,9 +65,9 @@ public enum HandshakeChannel
     /// <summary>As <see cref="PeerChannel.Snapshot"/>.</summary>
     Snapshot = 3,
 
-    /// <summary>Founders forming their cluster. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>
+    /// <summary>Initial members forming their cluster. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>
     Bootstrap = 4,
 
-    /// <summary>Asks who is there. The answer describes the acceptor and ends the connection.</summary>
+    /// <summary>Asks who is there. The response describes the acceptor and ends the connection.</summary>
     Probe = 5,
 }

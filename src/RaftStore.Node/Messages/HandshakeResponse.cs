@@ -6,7 +6,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Messages;
 
-/// <summary>The answer to a <see cref="HandshakeRequest"/>. After a refusal the connection is closed.</summary>
+/// <summary>The response to a <see cref="HandshakeRequest"/>. After a refusal the connection is closed.</summary>
 [ProtoContract]
 public sealed record HandshakeResponse
 {
@@ -38,7 +38,7 @@ public sealed record HandshakeResponse
     [ProtoMember(7), DefaultValue("")]
     public string ClientAddress { get; init; } = "";
 
-    /// <summary>The acceptor's stage. This and the following fields are set only in answers to an inquiry.</summary>
+    /// <summary>The acceptor's stage. This and the following fields are set only in responses to a probe.</summary>
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
@@ -54,11 +54,11 @@ public sealed record HandshakeResponse
     [ProtoMember(11), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 
-    /// <summary>How many founders the acceptor is looking for; 0 if none.</summary>
+    /// <summary>How many initial members the acceptor is looking for; 0 if none.</summary>
     [ProtoMember(12)]
     public uint Expect { get; init; }
 
-    /// <summary>The founders that the acceptor supports, sorted by name; none if it knows too few nodes.</summary>
+    /// <summary>The initial members that the acceptor supports, sorted by name; none if it knows too few nodes.</summary>
     [ProtoMember(13)]
     public ImmutableArray<InitialClusterMember> InitialMembers { get; init; } = [];
 
@@ -66,7 +66,7 @@ public sealed record HandshakeResponse
     [ProtoMember(14)]
     public bool Firm { get; init; }
 
-    /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the asker is on it.</summary>
+    /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the sender is on it.</summary>
     [ProtoMember(15)]
     public byte[]? Members { get; init; }
 
@@ -79,7 +79,7 @@ public sealed record HandshakeResponse
     public bool ExpectsSender { get; init; }
 }
 
-/// <summary>One founder of a list.</summary>
+/// <summary>One initial member of a list.</summary>
 [ProtoContract]
 public sealed record InitialClusterMember
 {
@@ -102,7 +102,7 @@ public enum HandshakeRefusal
     /// <summary>It is not refused.</summary>
     None = 0,
 
-    /// <summary>The hello is malformed.</summary>
+    /// <summary>The handshake request is malformed.</summary>
     Malformed = 1,
 
     /// <summary>There is no version that both support.</summary>
@@ -127,7 +127,7 @@ public enum HandshakeRefusal
     Removed = 8,
 }
 
-/// <summary>A node's stage, in the answer to an inquiry.</summary>
+/// <summary>A node's stage, in the response to a probe.</summary>
 public enum NodeStage
 {
     /// <summary>The node does not say, or this version does not know the stage.</summary>
@@ -136,10 +136,10 @@ public enum NodeStage
     /// <summary>Its directory is empty, and it is waiting to join a cluster.</summary>
     Joining = 1,
 
-    /// <summary>Its directory is empty, and it is looking for other founders or for a cluster to join.</summary>
+    /// <summary>Its directory is empty, and it is looking for other initial members or for a cluster to join.</summary>
     Discovering = 2,
 
-    /// <summary>It is founding a cluster with a fixed list of founders, which may already be durable.</summary>
+    /// <summary>It is founding a cluster with a fixed list of initial members, which may already be durable.</summary>
     Forming = 3,
 
     /// <summary>It belongs to a formed cluster.</summary>

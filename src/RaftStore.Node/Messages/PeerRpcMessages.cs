@@ -3,9 +3,9 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Messages;
 
-/// <summary>A question to another member, which answers it once.</summary>
+/// <summary>A request to another member, which answers it once.</summary>
 /// <param name="Id">The sender's id for it, never used twice.</param>
 internal abstract record PeerRpcRequest(NodeId From, NodeId To, long Term, ulong Id) : Message(From, To, Term);
 
-/// <summary>The answer to the question with that id.</summary>
+/// <summary>The response to the request with that id.</summary>
 internal abstract record PeerRpcResponse(NodeId From, NodeId To, long Term, ulong Id) : Message(From, To, Term);

@@ -7,8 +7,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Handles linearizable reads. One confirmation is under way at a time; reads that arrive meanwhile wait for the next one. A read may only use a
-/// confirmation that was requested after it arrived (thesis §6.4). Pump thread.</summary>
+/// <summary>Handles linearizable reads. One confirmation is in progress at a time; reads that arrive meanwhile wait for the next one. A read may only use a
+/// confirmation that was requested after it arrived (thesis §6.4). Event loop only.</summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
     /// <summary>Maximum number of separate groups of confirmed reads while this node catches up. After that, a new group joins the previous one and waits
@@ -22,7 +22,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private WaiterList<ReadWaiter> _pending = new();
     private ReadId? _pendingId;
 
-    /// <summary>True while a confirmation is under way, so that new reads wait for the next.</summary>
+    /// <summary>True while a confirmation is in progress, so that new reads wait for the next.</summary>
     public bool IsReadIndexPending => _pendingId is not null;
 
     /// <summary>Groups of reads that wait until their index is applied.</summary>
@@ -90,7 +90,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
     }
 
-    /// <summary>Asks for the next confirmation if reads are waiting and none is under way.</summary>
+    /// <summary>Asks for the next confirmation if reads are waiting and none is in progress.</summary>
     public override void Submit()
     {
         if (context.Loading is not null)

@@ -3,8 +3,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Reads that wait until this node has applied a revision, sorted by revision. If none is due in a pass, that costs only one comparison, however
-/// many are waiting. Pump thread.</summary>
+/// <summary>Reads that wait until this node has applied a revision, sorted by revision. If none is due in an iteration, that costs only one comparison, however
+/// many are waiting. Event loop only.</summary>
 internal sealed class RevisionWaiters(LoopContext context)
 {
     private readonly SortedSet<ReadWaiter> _waiting = new(Comparer<ReadWaiter>.Create(

@@ -23,7 +23,7 @@ public static class NodeRecovery
 {
     /// <summary>Recovers a node of a formed cluster.</summary>
     /// <param name="nowMs">Monotonic milliseconds, on the clock that <see cref="Replica.RunOnce"/> will get.</param>
-    /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the pump.</param>
+    /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the event loop.</param>
     /// <param name="report">Called now and then with the progress; may be null.</param>
     /// <param name="logCacheBytes">How much of the applied log to keep in memory for followers.</param>
     /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replay does not give the state that was recorded. The

@@ -8,7 +8,7 @@ using RaftStore.Raft.State;
 namespace RaftStore.Node.Runtime;
 
 /// <summary>Passes the core the time, the progress of the disk, and those messages that depend on free space. All others reach the core directly from
-/// <see cref="InputRouter"/>. Pump thread.</summary>
+/// <see cref="InputRouter"/>. Event loop only.</summary>
 internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages held) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;

@@ -5,8 +5,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>One pass of the pump: handles the inputs, advances the core, carries out its requests, and applies committed entries for a few milliseconds. The
-/// <see cref="LoopComponents"/> do the rest. Pump thread, unless marked otherwise.</summary>
+/// <summary>One iteration of the event loop: handles the inputs, advances the core, carries out its requests, and applies committed entries for a few
+/// milliseconds. The <see cref="LoopComponents"/> do the rest. Event loop only, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {
     /// <summary>The core's clock needs no finer steps: the shortest time it measures is a heartbeat.</summary>
@@ -31,13 +31,13 @@ internal sealed class EventLoop
         }
     }
 
-    /// <summary>The status after the last pass. Any thread may read it.</summary>
+    /// <summary>The status after the last iteration. Any thread may read it.</summary>
     public NodeStatus Status => _components.StatusPublisher.Status;
 
     /// <summary>The state machine; null while a snapshot is being loaded. Any thread may read it.</summary>
     public KvStore? Store => _components.Applier.Store;
 
-    /// <summary>True if there is something to apply, so that the next pass is due at once.</summary>
+    /// <summary>True if there is something to apply, so that the next iteration is due at once.</summary>
     public bool HasWork => _components.Applier.HasWork;
 
     /// <summary>True while new reads have to wait for the next confirmation.</summary>

@@ -12,7 +12,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Creates and lists the pump's parts. Pump thread, unless marked otherwise.</summary>
+/// <summary>Creates and lists the loop's components. Event loop only, unless marked otherwise.</summary>
 internal sealed class LoopComponents
 {
     private readonly LoopContext _context;
@@ -47,7 +47,7 @@ internal sealed class LoopComponents
         _rpc = new PeerRpc(context);
         AdminExecutor admin = new(context, _rpc, repair);
 
-        // In the order in which a pass calls each method.
+        // In the order in which an iteration calls each method.
         InOrder =
         [
             new CoreInputs(context, _log, _held),
@@ -75,7 +75,7 @@ internal sealed class LoopComponents
         StatusPublisher = new StatusPublisher(context, _log, repair, snapshots);
     }
 
-    /// <summary>All parts, in the order in which a pass calls each method.</summary>
+    /// <summary>All parts, in the order in which an iteration calls each method.</summary>
     public LoopComponent[] InOrder { get; }
 
     /// <summary>Linearizable reads.</summary>
@@ -98,12 +98,12 @@ internal sealed class LoopComponents
     public JobProposer CreateProposer() => new(_context, _log, Applier);
 }
 
-/// <summary>The load of the pump's queues and tables, for simulations that check their limits.</summary>
+/// <summary>The load of the event loop's queues and tables, for simulations that check their limits.</summary>
 /// <param name="LogBytes">Maximum log space that pending requests may take.</param>
 /// <param name="HeldMessages">Messages waiting for the disk.</param>
 /// <param name="Writes">Unfinished writes from callers here and on other nodes.</param>
 /// <param name="Reads">Unfinished reads: waiting for a confirmation, for its index, or for a revision.</param>
 /// <param name="ConfirmedGroups">Groups of reads waiting for their index.</param>
-/// <param name="PendingRpcs">Pending questions to other members.</param>
+/// <param name="PendingRpcs">Pending requests to other members.</param>
 /// <param name="ForwardSenders">Runs of members whose forwarded writes are remembered.</param>
 internal readonly record struct LoopLoad(long LogBytes, int HeldMessages, int Writes, int Reads, int ConfirmedGroups, int PendingRpcs, int ForwardSenders);

@@ -6,11 +6,11 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Runs a <see cref="Replica"/> in production: two threads share the pump and the log (<see cref="ThreadRoles"/>), one handles snapshots, and one reads
-/// old entries for followers that are behind.</summary>
+/// <summary>Runs a <see cref="Replica"/> in production: two threads share the event loop and the log (<see cref="ThreadRoles"/>), one handles snapshots, and
+/// one reads old entries for followers that are behind.</summary>
 public sealed class NodeRuntime : IDisposable
 {
-    /// <summary>How often the pump checks its clock when there is no input.</summary>
+    /// <summary>How often the event loop checks its clock when there is no input.</summary>
     private const int LoopWaitMs = 10;
 
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
@@ -81,7 +81,7 @@ public sealed class NodeRuntime : IDisposable
         set => _logStallMs = value;
     }
 
-    /// <summary>True on a thread that runs a node's pump. Code called there must not block or take long.</summary>
+    /// <summary>True on a thread that runs a node's event loop. Code called there must not block or take long.</summary>
     public static bool IsEventLoopThread => _isEventLoopThread;
 
     private bool IsFatal => Volatile.Read(ref _isFatal) != 0;
@@ -184,8 +184,8 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    /// <summary>Runs the pump until the node stops. Between two passes it also writes to the log, if that is quick.</summary>
-    /// <returns>False if the other thread has taken over the pump, and this one has the log.</returns>
+    /// <summary>Runs the event loop until the node stops. Between two iterations it also writes to the log, if that is quick.</summary>
+    /// <returns>False if the other thread has taken over the event loop, and this one has the log.</returns>
     private bool RunEventLoop()
     {
         while (!_isStopping && !IsFatal)
@@ -207,7 +207,7 @@ public sealed class NodeRuntime : IDisposable
             _replica.RunOnce(_clock.NowMs, _clock);
             _replica.AbandonWaiters();
 
-            // The pump starts no more writes. The ones it has started are written and synced before the threads end.
+            // The event loop starts no more writes. The ones it has started are written and synced before the threads end.
             _isLoopOver = true;
             _log.Stop();
             _roles.OfferLog();
@@ -217,7 +217,7 @@ public sealed class NodeRuntime : IDisposable
         return true;
     }
 
-    /// <returns>False if the other thread now runs the pump.</returns>
+    /// <returns>False if the other thread now runs the event loop.</returns>
     private bool WriteOrDelegate()
     {
         if (!_policy.WritesInline || _log.HasHousekeeping)

@@ -7,7 +7,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Carries out the core's requests in the order in which <see cref="Ready"/> lists them. None of them takes long. Pump thread.</summary>
+/// <summary>Carries out the core's requests in the order in which <see cref="Ready"/> lists them. None of them takes long. Event loop only.</summary>
 internal sealed class ReadyHandler(
     LoopContext context,
     LogState log,

@@ -17,7 +17,7 @@ using RaftStore.Storage.Wal;
 namespace RaftStore.Node.Runtime;
 
 /// <summary>One member of a Raft group. It connects the core with the log, the state machine and the peers, and handles every input completely on one thread
-/// (the pump), without waiting for disk or network. It starts no threads of its own. Any thread may use it, except for the members marked "Pump
+/// (the event loop), without waiting for disk or network. It starts no threads of its own. Any thread may use it, except for the members marked "Pump
 /// thread".</summary>
 public sealed class Replica
 {
@@ -68,20 +68,20 @@ public sealed class Replica
     /// <inheritdoc cref="KvStore.MemoryParts"/>
     public (long UsedBytes, long ReclaimableBytes) StoreMemory => _loop.Store?.MemoryParts ?? default;
 
-    /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the pump.</summary>
+    /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the event loop.</summary>
     public SnapshotWorker SnapshotWorker { get; }
 
-    /// <summary>Reads old log entries for followers that are behind, which must not happen on the pump either.</summary>
+    /// <summary>Reads old log entries for followers that are behind, which must not happen on the event loop either.</summary>
     public LogFetchWorker LogFetchWorker { get; }
 
     /// <summary>The counters since the start.</summary>
     public NodeCounters Counters => _counters.Read(_inputs.Waiters);
 
-    /// <summary>How many snapshots it has taken and installed since its start. Pump thread.</summary>
+    /// <summary>How many snapshots it has taken and installed since its start. Event loop only.</summary>
     internal (long Taken, long Installed) Snapshots => (_counters.SnapshotsTaken, _counters.SnapshotsInstalled);
 
-    /// <summary>How many writes and reads it has answered since its start, whether or not the caller has noticed. Those answered immediately are not
-    /// counted. Pump thread.</summary>
+    /// <summary>How many writes and reads it has answered since its start, whether or not the caller has noticed. Those answered immediately are not counted.
+    /// Event loop only.</summary>
     internal long ResponseCount => _loop.ResponseCount;
 
     /// <summary>Unfinished requests from callers here and on other nodes.</summary>
@@ -115,7 +115,7 @@ public sealed class Replica
         write.ResumeOn = resumeOn;
         write.WaitsForLeader = waitsForLeader;
 
-        // Make the task first: once the pump has the waiter, it may complete at any moment.
+        // Make the task first: once the event loop has the waiter, it may complete at any moment.
         ValueTask<WriteOutcome> task = write.CreateTask();
         RefusalReason refusal = _inputs.TryAdd(write);
         if (refusal == RefusalReason.None)
@@ -160,8 +160,8 @@ public sealed class Replica
         return _inputs.TryAdd(capture) ? new ValueTask<CapturedState?>(capture.Completion.Task) : ValueTask.FromResult<CapturedState?>(null);
     }
 
-    /// <summary>Changes the cluster's members through the leader, wherever it is. Completes when the change is committed and the configuration is no
-    /// longer joint. If another change is under way, this one waits for it until <paramref name="deadlineMs"/>.</summary>
+    /// <summary>Changes the cluster's members through the leader, wherever it is. Completes when the change is committed and the configuration is no longer
+    /// joint. If another change is in progress, this one waits for it until <paramref name="deadlineMs"/>.</summary>
     public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs) => SubmitAdminAction(new ChangeMembership(change), deadlineMs);
 
     /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
@@ -197,9 +197,9 @@ public sealed class Replica
         return null;
     }
 
-    /// <summary>Tells the node that the process is short of memory, or no longer is. While it is short, a leader refuses puts, forwarded ones
-    /// included (<see cref="RefusalReason.LowOnMemory"/>), and accepts everything else. A follower changes nothing, because it cannot refuse
-    /// committed entries. Call this only when the answer changes.</summary>
+    /// <summary>Tells the node that the process is short of memory, or no longer is. While it is short, a leader refuses puts, forwarded ones included
+    /// (<see cref="RefusalReason.LowOnMemory"/>), and accepts everything else. A follower changes nothing, because it cannot refuse committed entries. Call
+    /// this only when the response changes.</summary>
     public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryReport(isLow));
 
     /// <summary>A connection to a peer was opened, perhaps again.</summary>
@@ -214,14 +214,14 @@ public sealed class Replica
     /// <summary>Refuses new requests from now on. Pending ones are still finished.</summary>
     public void BeginShutdown() => _inputs.Close();
 
-    /// <summary>Waits until there is input or the time is up. Pump thread.</summary>
+    /// <summary>Waits until there is input or the time is up. Event loop only.</summary>
     public bool WaitForInput(int timeoutMs) => _inputs.Wait(timeoutMs, forReads: !_loop.IsReadIndexPending);
 
-    /// <summary>True if the last run left entries to apply, so that the next run should not wait for input. Pump thread.</summary>
+    /// <summary>True if the last run left entries to apply, so that the next run should not wait for input. Event loop only.</summary>
     public bool HasWork => _loop.HasWork;
 
-    /// <summary>Handles every queued input and its consequences. Applies committed entries for a few milliseconds, and leaves the rest to the next runs. Pump
-    /// thread.</summary>
+    /// <summary>Handles every queued input and its consequences. Applies committed entries for a few milliseconds, and leaves the rest to the next runs. Event
+    /// loop only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
     /// <param name="clock">Read again once the inputs are taken. If the thread stood still in between, a renewal would otherwise be dated before it was sent.
     /// Null if no time passes during a run.</param>
@@ -230,7 +230,7 @@ public sealed class Replica
     /// <exception cref="LostEntriesException">The disk has lost data that it had confirmed: the node must stop (exit code 3).</exception>
     public bool RunOnce(long nowMs, NodeClock? clock = null) => _loop.Run(nowMs, clock);
 
-    /// <summary>On which threads callers continue. Pump thread.</summary>
+    /// <summary>On which threads callers continue. Event loop only.</summary>
     internal ResumeMode ResumeMode
     {
         set => _loop.ResumeMode = value;
@@ -248,16 +248,16 @@ public sealed class Replica
     /// <summary>The load of the input queue.</summary>
     internal InputLoad InputLoad => _inputs.Load;
 
-    /// <summary>The load of the pump's own queues and tables. Pump thread.</summary>
+    /// <summary>The load of the event loop's own queues and tables. Event loop only.</summary>
     internal LoopLoad LoopLoad => _loop.Load;
 
-    /// <summary>The proposals of a background job that a test runs itself, between two passes. Pump thread.</summary>
+    /// <summary>The proposals of a background job that a test runs itself, between two iterations. Event loop only.</summary>
     internal JobProposer CreateProposer() => _loop.CreateProposer();
 
     /// <summary>Ends <see cref="WaitForInput"/>, now and in future.</summary>
     internal void EndWaiting() => _inputs.Stop();
 
-    /// <summary>Tells all waiting callers that the node has stopped. The pump thread's last act.</summary>
+    /// <summary>Tells all waiting callers that the node has stopped. The event loop thread's last act.</summary>
     internal void AbandonWaiters() => _loop.Stop();
 
     private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ResumeOn resumeOn, bool waitsForLeader = false)

@@ -8,8 +8,8 @@ using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Publishes the node's status as one immutable record, and replaces it at the end of each pass that changed something. The pump writes, any thread
-/// reads.</summary>
+/// <summary>Publishes the node's status as one immutable record, and replaces it at the end of each iteration that changed something. The event loop writes,
+/// any thread reads.</summary>
 internal sealed class StatusPublisher
 {
     private readonly LoopContext _context;

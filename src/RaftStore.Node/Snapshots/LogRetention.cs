@@ -3,7 +3,7 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides how much of the log to keep for followers although a snapshot covers it. Pump thread.</summary>
+/// <summary>Decides how much of the log to keep for followers although a snapshot covers it. Event loop only.</summary>
 internal sealed class LogRetention(LoopContext context, LogState log)
 {
     /// <summary>How often the log drops what followers no longer need.</summary>

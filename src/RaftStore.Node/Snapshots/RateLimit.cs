@@ -1,10 +1,10 @@
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Limits how many snapshot bytes are read and written per second, so that the log does not starve (etcd #2370). Snapshot thread.</summary>
+/// <summary>Limits how many snapshot bytes are read and written per second, so that the log does not starve (etcd #2370). Snapshot thread only.</summary>
 internal sealed class RateLimit(long bytesPerSecond)
 {
     /// <summary>After a pause, as much may be read or written at once as the rate allows in this time. It is a little longer than the time between two checks
-    /// by the pump.</summary>
+    /// by the event loop.</summary>
     private const long BurstMs = 50;
 
     private double _dueMs = double.MinValue;

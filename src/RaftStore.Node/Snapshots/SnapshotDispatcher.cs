@@ -5,7 +5,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides which followers this leader sends a snapshot to; the snapshot thread does the sending. Pump thread.</summary>
+/// <summary>Decides which followers this leader sends a snapshot to; the snapshot thread does the sending. Event loop only.</summary>
 internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker) : LoopComponent
 {
     // The term in which all current transfers began.
@@ -32,8 +32,8 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     /// <summary>Sends a follower a snapshot, because the log on disk no longer has the entries that it needs.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Handles a member's request for this leader's state. The member repeats it if nothing arrives. A transfer that is under way starts
-    /// again, from where the member says.</summary>
+    /// <summary>Handles a member's request for this leader's state. The member repeats it if nothing arrives. A transfer that is in progress starts again, from
+    /// where the member says.</summary>
     private void Handle(StateRequest request)
     {
         bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);
@@ -43,7 +43,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         }
     }
 
-    /// <summary>Handles a follower's answer, which the core has seen too.</summary>
+    /// <summary>Handles a follower's response, which the core has seen too.</summary>
     private void Handle(InstallSnapshotResponse response)
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)

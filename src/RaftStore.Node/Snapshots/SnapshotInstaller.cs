@@ -5,7 +5,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Receives snapshots from another node, and replaces this node's state with each complete one. Pump thread.</summary>
+/// <summary>Receives snapshots from another node, and replaces this node's state with each complete one. Event loop only.</summary>
 internal sealed class SnapshotInstaller(
     LoopContext context,
     Applier applier,

@@ -68,7 +68,7 @@ internal sealed record ReceiveProgress(NodeId Sender, long Term, EntryId LastInc
 /// <param name="NeededBytes">How much it needs.</param>
 internal sealed record SnapshotNeedsSpace(long NeededBytes);
 
-/// <summary>A received snapshot is complete, checked, and durable under its final name. The pump must answer with <see cref="LoadJob"/> or
+/// <summary>A received snapshot is complete, checked, and durable under its final name. The event loop must respond with <see cref="LoadJob"/> or
 /// <see cref="SkipJob"/> before it gets the next one.</summary>
 internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetadata Metadata);
 

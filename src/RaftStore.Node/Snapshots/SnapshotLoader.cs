@@ -7,7 +7,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Loads the state from a received snapshot, after the pump has dropped the old one: memory holds only one. Snapshot thread.</summary>
+/// <summary>Loads the state from a received snapshot, after the event loop has dropped the old one: memory holds only one. Snapshot thread only.</summary>
 internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     /// <summary>Bytes between two progress reports.</summary>
@@ -37,7 +37,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         _reportedBytes = 0;
     }
 
-    /// <summary>Loads the next piece. After the last one, passes the state to the pump.</summary>
+    /// <summary>Loads the next piece. After the last one, passes the state to the event loop.</summary>
     /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. There is no state to go back to, so the node
     /// must stop.</exception>
     public void LoadNext()

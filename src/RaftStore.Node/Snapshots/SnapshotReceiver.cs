@@ -6,8 +6,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Assembles a snapshot from a leader and verifies it, including the state hash, with one version in memory at a time. Only then does the
-/// file get its final name, so that one damaged on the way, or by the sender's memory, can never prevent a start. Snapshot thread.</summary>
+/// <summary>Assembles a snapshot from a leader and verifies it, including the state hash, with one version in memory at a time. Only then does the file get its
+/// final name, so that one damaged on the way, or by the sender's memory, can never prevent a start. Snapshot thread only.</summary>
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     private InstallSnapshot? _checked;
@@ -15,8 +15,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     private bool _replaces;
     private bool _isUndecided;
 
-    /// <summary>True if there is a received snapshot to check. While the pump decides about the previous one, the next has to wait: it would replace
-    /// that one on disk, and the pump may already have dropped the node's state for it.</summary>
+    /// <summary>True if there is a received snapshot to check. While the event loop decides about the previous one, the next has to wait: it would replace that
+    /// one on disk, and the event loop may already have dropped the node's state for it.</summary>
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
@@ -41,7 +41,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 
         if (store.MissingBytes(chunk.Snapshot) > 0)
         {
-            // No answer: the sender repeats the chunk, and eventually gives up. A part of the file would only take space from the log.
+            // No response: the sender repeats the chunk, and eventually gives up. A part of the file would only take space from the log.
             inputs.AddEvent(new SnapshotNeedsSpace(chunk.Snapshot.LengthBytes));
             return;
         }
@@ -63,7 +63,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
     }
 
-    /// <summary>Checks the next piece. After the last one, makes the file durable under its final name and tells the pump.</summary>
+    /// <summary>Checks the next piece. After the last one, makes the file durable under its final name and tells the event loop.</summary>
     public void CheckNext()
     {
         InstallSnapshot whole = _checked!;
@@ -88,7 +88,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
     }
 
-    /// <summary>The pump has decided about the last snapshot. The next may be checked once that one is loaded.</summary>
+    /// <summary>The event loop has decided about the last snapshot. The next may be checked once that one is loaded.</summary>
     public void Decided() => _isUndecided = false;
 
     private void BeginChecking(InstallSnapshot last, bool replaces)

@@ -4,7 +4,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Writes a captured state to a snapshot file. Snapshot thread.</summary>
+/// <summary>Writes a captured state to a snapshot file. Snapshot thread only.</summary>
 internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
 {
     /// <summary>Makes the calling thread wait until the given time, and returns the time afterwards; null to write without waiting.</summary>

@@ -4,7 +4,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Reads a whole snapshot file into a loader, piece by piece. Snapshot thread.</summary>
+/// <summary>Reads a whole snapshot file into a loader, piece by piece. Snapshot thread only.</summary>
 /// <param name="reader">The file; this object owns it.</param>
 /// <param name="loader">Receives the content.</param>
 /// <param name="pieceBytes">Bytes to read in one step.</param>

@@ -7,7 +7,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable one. Pump thread.</summary>
+/// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable one. Event loop only.</summary>
 internal sealed class SnapshotScheduler : LoopComponent
 {
     /// <summary>How long to wait before the next snapshot if one failed for lack of space or was taken on a full disk. It also gives an operator time
@@ -21,7 +21,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// this.</summary>
     private const long IncomingReserveMs = 5_000;
 
-    /// <summary>How often the pump checks whether the next snapshot would still fit on the disk.</summary>
+    /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
     private const long CheckIntervalMs = 50;
 
     /// <summary>In a burst of writes, such as an import, the log may take this many times longer to replay. A snapshot would slow the burst down, and be

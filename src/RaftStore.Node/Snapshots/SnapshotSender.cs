@@ -5,19 +5,19 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>The transfer of one snapshot to one follower, with a window of chunks. It resumes where the follower says. Snapshot thread.</summary>
+/// <summary>The transfer of one snapshot to one follower, with a window of chunks. It resumes where the follower says. Snapshot thread only.</summary>
 /// <remarks>After a silence, the sender asks how far the follower is: it sends the last byte again. An open connection loses nothing and keeps the order, so
-/// the answer tells whether everything before that byte has arrived. For example, if the follower has 3 MiB of the 4 MiB that were sent
-/// before the question, then the fourth was lost, and is sent again.</remarks>
+/// the response tells whether everything before that byte has arrived. For example, if the follower has 3 MiB of the 4 MiB that were sent before the request,
+/// then the fourth was lost, and is sent again.</remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
     /// <summary>Chunks in flight: enough to keep the follower's disk busy during a round trip.</summary>
     private const int WindowChunks = 4;
 
-    /// <summary>After this much silence the follower is asked for its progress. A question costs a few hundred bytes.</summary>
+    /// <summary>After this much silence the follower is asked for its progress. A request costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>Each further question waits twice as long, up to this. It also bounds how late the sender hears that the snapshot is installed.</summary>
+    /// <summary>Each further request waits twice as long, up to this. It also bounds how late the sender hears that the snapshot is installed.</summary>
     private const long MaxProbeMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If it is alive, the core will ask for a snapshot again.</summary>
@@ -26,7 +26,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>It also stops sending to one that answers but makes no progress for this long. Loading the largest snapshot takes less.</summary>
     private const long StuckMs = 600_000;
 
-    // For each question without an answer: what had been sent before it.
+    // For each request without a response: what had been sent before it.
     private readonly Queue<long> _probes = new();
 
     private long _nextOffset;
@@ -59,7 +59,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The length of the next chunk in bytes.</summary>
     public int NextBytes => _isProbing ? 1 : (int)Math.Min(chunkBytes, LengthBytes - _nextOffset);
 
-    /// <summary>True if a question is due, or the window has room for another chunk.</summary>
+    /// <summary>True if a request is due, or the window has room for another chunk.</summary>
     public bool CanSend => _isProbing || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
 
     /// <summary>True if the follower dropped the complete snapshot, because it was damaged on the way, on its disk, or here.</summary>
@@ -118,8 +118,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // On a slow link, a question is answered while later chunks are still on their way. Answers to chunks from before the last repetition still arrive
-        // after it.
+        // On a slow link, a request is answered while later chunks are still on their way. Answers to chunks from before the last repetition still arrive after
+        // it.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }

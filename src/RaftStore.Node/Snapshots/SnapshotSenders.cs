@@ -7,7 +7,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Snapshot thread.</summary>
+/// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Snapshot thread only.</summary>
 internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, RateLimit rate, InputQueue inputs)
 {
     private readonly List<SnapshotSender> _sends = [];
@@ -29,7 +29,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         _sends.Add(new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs));
     }
 
-    /// <summary>Handles a follower's answer.</summary>
+    /// <summary>Handles a follower's response.</summary>
     public void Handle(InstallSnapshotResponse response, long nowMs)
     {
         int index = _sends.FindIndex(send => send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded);

@@ -11,14 +11,14 @@ internal sealed class SnapshotSpace(long stateBytes, long givenBackBytes)
 
     private long _writtenBytes;
 
-    /// <summary>How much of the snapshot is written. Set by the snapshot thread, read by the pump.</summary>
+    /// <summary>How much of the snapshot is written. Set by the snapshot thread, read by the event loop.</summary>
     public long WrittenBytes
     {
         get => Volatile.Read(ref _writtenBytes);
         set => Volatile.Write(ref _writtenBytes, value);
     }
 
-    /// <summary>True to write without a rate limit, because the snapshot keeps dropped versions in memory that is short. Set by the pump.</summary>
+    /// <summary>True to write without a rate limit, because the snapshot keeps dropped versions in memory that is short. Set by the event loop.</summary>
     public bool IsUrgent
     {
         get => Volatile.Read(ref field);

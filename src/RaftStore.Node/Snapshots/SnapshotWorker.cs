@@ -5,7 +5,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Does the pump's slow work, one job at a time: writes and sends snapshots, assembles and loads received ones, and writes the mark of a
+/// <summary>Does the event loop's slow work, one job at a time: writes and sends snapshots, assembles and loads received ones, and writes the mark of a
 /// quarantine. In production it has its own thread; in a simulation, the simulator calls it.</summary>
 public sealed class SnapshotWorker
 {
@@ -129,7 +129,7 @@ public sealed class SnapshotWorker
         return worked;
     }
 
-    /// <summary>Queues a job from the pump.</summary>
+    /// <summary>Queues a job from the event loop.</summary>
     /// <returns>False if it was dropped because too many chunks are waiting.</returns>
     internal bool Enqueue(object job)
     {
@@ -147,7 +147,7 @@ public sealed class SnapshotWorker
         }
     }
 
-    /// <summary>Checks again what is waiting for an answer or for its rate, because time has passed.</summary>
+    /// <summary>Checks again what is waiting for a response or for its rate, because time has passed.</summary>
     internal void Wake()
     {
         lock (_gate)

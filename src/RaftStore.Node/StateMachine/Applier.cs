@@ -10,21 +10,21 @@ using RaftStore.Raft.Protocol;
 namespace RaftStore.Node.StateMachine;
 
 /// <summary>Applies committed entries to the state machine, in order, and reports to the writes that wait for them. It stops after a few milliseconds, even in
-/// the middle of a batch or an entry, and continues in the next pass. Pump thread, except for <see cref="Store"/>.</summary>
+/// the middle of a batch or an entry, and continues in the next iteration. Event loop only, except for <see cref="Store"/>.</summary>
 /// <remarks>Readers see the state only between two batches, because a snapshot can only end there. The core counts entries as applied once readers see
 /// them.</remarks>
 #pragma warning disable CA1001 // The source of the token has no timer, and nobody waits on its handle: there is nothing to dispose of.
 internal sealed class Applier
 #pragma warning restore CA1001
 {
-    /// <summary>How long one pass applies, in microseconds. Heartbeats, votes and answers wait meanwhile, and the rest of the pass takes time too;
-    /// the pump should be back at its inputs within 10 ms.</summary>
+    /// <summary>How long one iteration applies, in microseconds. Heartbeats, votes and responses wait meanwhile, and the rest of the iteration takes time too;
+    /// the event loop should be back at its inputs within 10 ms.</summary>
     public const int SliceUs = 5000;
 
     /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
-    /// <summary>A pass reclaims memory for twice as long as it has applied, so that it keeps up, and at least for this many microseconds.</summary>
+    /// <summary>An iteration reclaims memory for twice as long as it has applied, so that it keeps up, and at least for this many microseconds.</summary>
     private const int MinReclaimUs = 100;
 
     private readonly LoopContext _context;
@@ -44,7 +44,7 @@ internal sealed class Applier
     private long _appliedUs;
     private long _nextReaderCheckMs;
 
-    // True until the pass knows that a snapshot has become visible.
+    // True until the iteration knows that a snapshot has become visible.
     private bool _isReplaced;
 
     // The last entry of the finished batches, visible or not, and its batch's cluster time.
@@ -91,7 +91,8 @@ internal sealed class Applier
     /// <summary>Writes wait while dropped versions fill the memory. Only the node's own snapshot can keep those for long.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
-    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Readers see a batch as a whole, before any of its writers gets an answer.</summary>
+    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Readers see a batch as a whole, before any of its writers gets a
+    /// response.</summary>
     /// <returns>True if readers see more than after the last call: entries, or a snapshot.</returns>
     public bool Apply()
     {
@@ -108,7 +109,7 @@ internal sealed class Applier
         long startUs = _microseconds();
         long endUs = startUs + SliceUs;
 
-        // Show a batch that took more than one pass as soon as it is finished, because the next one may take several too.
+        // Show a batch that took more than one iteration as soon as it is finished, because the next one may take several too.
         bool isOverdue = _batch is not null;
         for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs);)
         {
@@ -143,7 +144,7 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // An earlier snapshot may be dropped again before any pass has shown it.
+        // An earlier snapshot may be dropped again before any iteration has shown it.
         _isReplaced = false;
 
         // Cancels all reads that still use it. They run on their own threads.

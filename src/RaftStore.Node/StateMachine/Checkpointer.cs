@@ -3,7 +3,8 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.StateMachine;
 
-/// <summary>Records the state hash next to the log at every tick, and when the node stops. The next start checks its replay against it. Pump thread.</summary>
+/// <summary>Records the state hash next to the log at every tick, and when the node stops. The next start checks its replay against it. Event loop
+/// only.</summary>
 internal sealed class Checkpointer(LoopContext context, Applier applier, LogWriter log) : LoopComponent
 {
     private Checkpoint? _last;

@@ -50,8 +50,8 @@ internal sealed class IdleCores : IDisposable
     }
 
     /// <summary>Reads <c>/proc/stat</c>, or another file like it.</summary>
-    /// <returns>0 if the file cannot be read, because the system has none or hides it, or too many files are open. Then no core counts as idle, and
-    /// the pump's thread does everything.</returns>
+    /// <returns>0 if the file cannot be read, because the system has none or hides it, or too many files are open. Then no core counts as idle, and the event
+    /// loop's thread does everything.</returns>
     internal static double IdleSeconds(string path = "/proc/stat")
     {
         try

@@ -2,15 +2,15 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Decides what the pump's thread does in addition to the pump: write the log, and run callers' continuations. Waking another thread costs
-/// more than either, unless syncs are slow, or the pump's thread is busy while other cores are idle. Any thread may use it, unless a member says
+/// <summary>Decides what the event loop's thread does in addition to the event loop: write the log, and run callers' continuations. Waking another thread costs
+/// more than either, unless syncs are slow, or the event loop's thread is busy while other cores are idle. Any thread may use it, unless a member says
 /// otherwise.</summary>
 internal sealed class InlinePolicy
 {
-    /// <summary>A write that takes longer than this delays the pump by more than waking another thread costs.</summary>
+    /// <summary>A write that takes longer than this delays the event loop by more than waking another thread costs.</summary>
     private const long SlowMicroseconds = 4000;
 
-    /// <summary>Below this, the pump's thread writes again. The gap between the two keeps it from switching back and forth.</summary>
+    /// <summary>Below this, the event loop's thread writes again. The gap between the two keeps it from switching back and forth.</summary>
     private const long QuickMicroseconds = 1500;
 
     private const double FullShare = 0.8;
@@ -24,7 +24,7 @@ internal sealed class InlinePolicy
     private volatile bool _isSlow;
     private volatile bool _isOffloading;
 
-    /// <summary>True if the pump's thread writes the log.</summary>
+    /// <summary>True if the event loop's thread writes the log.</summary>
     public bool WritesInline => !_isSlow && !_isOffloading;
 
     /// <summary>On which threads callers continue.</summary>
@@ -38,7 +38,7 @@ internal sealed class InlinePolicy
         Worked(microseconds);
     }
 
-    /// <summary>Records how long the pump or a write was busy.</summary>
+    /// <summary>Records how long the event loop or a write was busy.</summary>
     public void Worked(long microseconds) => Interlocked.Add(ref _workedMicroseconds, microseconds);
 
     /// <summary>Decides again, based on what happened since the last call. One thread.</summary>

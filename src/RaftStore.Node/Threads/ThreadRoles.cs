@@ -1,14 +1,14 @@
 namespace RaftStore.Node.Threads;
 
-/// <summary>Decides which of a node's two main threads runs the pump and which writes the log.</summary>
+/// <summary>Decides which of a node's two main threads runs the event loop and which writes the log.</summary>
 /// <remarks>
-/// While syncs are quick, one thread does both in turn and the other sleeps: waking a thread costs more than a quick sync, and what arrives during
-/// the sync becomes the next batch. A sync that hangs cannot be interrupted, so the pump moves instead: the sleeping thread takes it over, and the
-/// first one stays with the log.
+/// While syncs are quick, one thread does both in turn and the other sleeps: waking a thread costs more than a quick sync, and what arrives during the sync
+/// becomes the next batch. A sync that hangs cannot be interrupted, so the event loop moves instead: the sleeping thread takes it over, and the first one stays
+/// with the log.
 /// </remarks>
 internal sealed class ThreadRoles(Func<long> nowMs)
 {
-    /// <summary>How long a write may block the pump before the other thread takes it over: a fifth of the heartbeat interval.</summary>
+    /// <summary>How long a write may block the event loop before the other thread takes it over: a fifth of the heartbeat interval.</summary>
     public const int TakeOverMs = 20;
 
     private const long NotWriting = -1;
@@ -38,7 +38,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the pump's thread before it writes the log itself.</summary>
+    /// <summary>Called by the event loop's thread before it writes the log itself.</summary>
     /// <returns>False if the other thread has the log and will write.</returns>
     public bool TryBeginWriting()
     {
@@ -55,8 +55,8 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the pump's thread after it has written.</summary>
-    /// <returns>False if the write took so long that the other thread now runs the pump. The caller then stays with the log.</returns>
+    /// <summary>Called by the event loop's thread after it has written.</summary>
+    /// <returns>False if the write took so long that the other thread now runs the event loop. The caller then stays with the log.</returns>
     public bool EndWriting()
     {
         lock (_gate)
@@ -72,7 +72,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the pump's thread to leave the log to the other thread, which is woken if it is idle.</summary>
+    /// <summary>Called by the event loop's thread to leave the log to the other thread, which is woken if it is idle.</summary>
     public void OfferLog()
     {
         lock (_gate)
@@ -85,7 +85,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the log's thread to become idle, unless there is something to write, which the pump may be counting on.</summary>
+    /// <summary>Called by the log's thread to become idle, unless there is something to write, which the event loop may be counting on.</summary>
     /// <returns>True if it is idle now.</returns>
     public bool TryLeaveLog(Func<bool> hasWork)
     {
@@ -148,7 +148,7 @@ internal enum ThreadRole
     /// <summary>Nothing more: the node is stopping.</summary>
     None,
 
-    /// <summary>It runs the pump.</summary>
+    /// <summary>It runs the event loop.</summary>
     EventLoop,
 
     /// <summary>It writes the log.</summary>

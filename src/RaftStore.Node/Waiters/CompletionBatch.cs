@@ -6,22 +6,22 @@ namespace RaftStore.Node.Waiters;
 /// <summary>On which threads callers continue.</summary>
 internal enum ResumeMode
 {
-    /// <summary>All on the pump's thread, because a simulation has no other.</summary>
+    /// <summary>All on the event loop's thread, because a simulation has no other.</summary>
     AllInline,
 
-    /// <summary>Those that allow it on the pump's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after a pass; all others on the thread
-    /// pool.</summary>
+    /// <summary>Those that allow it on the event loop's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after an iteration; all others on the
+    /// thread pool.</summary>
     SomeInline,
 
     /// <summary>All on the thread pool.</summary>
     NoneInline,
 }
 
-/// <summary>Collects the callers that a pass of the pump has answered, and lets them continue after it, on the pump's thread or on the thread pool.
-/// One work item for the pool serves many callers. Pump thread.</summary>
+/// <summary>Collects the callers that an iteration of the event loop has answered, and lets them continue after it, on the event loop's thread or on the thread
+/// pool. One work item for the pool serves many callers. Event loop only.</summary>
 internal sealed class CompletionBatch
 {
-    /// <summary>How long callers may run on the pump's thread after a pass. The rest go to the thread pool.</summary>
+    /// <summary>How long callers may run on the event loop's thread after an iteration. The rest go to the thread pool.</summary>
     public const int MaxInlineMs = 5;
 
     /// <summary>How many callers share a work item. More would save work items, but then a large batch would not be spread over all processors.</summary>

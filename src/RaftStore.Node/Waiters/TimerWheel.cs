@@ -2,8 +2,8 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Waiters;
 
-/// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many there are. A deadline never fires early,
-/// and at most one slot and one tick of the pump late. Pump thread.</summary>
+/// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many there are. A deadline never fires early, and
+/// at most one slot and one tick of the event loop late. Event loop only.</summary>
 internal sealed class TimerWheel
 {
     /// <summary>The length of a slot, as a power of two of milliseconds.</summary>

@@ -1,10 +1,10 @@
 namespace RaftStore.Node.Waiters;
 
-/// <summary>Anything that waits for the pump until a deadline. Lists, the table of writes and the deadline wheel link waiters through fields of this class,
-/// so they allocate nothing. The pump owns it from the input queue until it is finished.</summary>
+/// <summary>Anything that waits for the event loop until a deadline. Lists, the table of writes and the deadline wheel link waiters through fields of this
+/// class, so they allocate nothing. The event loop owns it from the input queue until it is finished.</summary>
 internal abstract class Waiter
 {
-    /// <summary>When it times out, on the pump's clock in milliseconds.</summary>
+    /// <summary>When it times out, on the event loop's clock in milliseconds.</summary>
     public long DeadlineMs { get; set; }
 
     /// <summary>The thread on which its caller continues.</summary>

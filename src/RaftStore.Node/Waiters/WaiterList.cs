@@ -2,7 +2,7 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Waiters;
 
-/// <summary>Waiters in order of arrival; any of them can be removed in constant time. Pump thread.</summary>
+/// <summary>Waiters in order of arrival; any of them can be removed in constant time. Event loop only.</summary>
 internal sealed class WaiterList<T>
     where T : Waiter
 {

@@ -48,13 +48,13 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>While forwarded, the node that it was sent to.</summary>
     public NodeId ForwardedTo { get; set; }
 
-    /// <summary>While forwarded, when it was sent, on the pump's clock in milliseconds.</summary>
+    /// <summary>While forwarded, when it was sent, on the event loop's clock in milliseconds.</summary>
     public long ForwardedMs { get; set; }
 
     /// <summary>The next in the same chain of <see cref="WriteTable"/>.</summary>
     public WriteWaiter? TableNext { get; set; }
 
-    /// <summary>The answer that it gets once the state that it changed is published.</summary>
+    /// <summary>The response that it gets once the state that it changed is published.</summary>
     public WriteOutcome Outcome { get; set; }
 
     public bool IsLocal => Origin.IsNone;

@@ -12,16 +12,15 @@ internal enum ForwardVerdict
     MaybeDuplicate,
 }
 
-/// <summary>Accepts each forwarded command only once. Connections deliver nothing twice, but the promise that a write is applied at most once must
-/// not depend on that. Each command names the term whose leader it is for. The gate remembers the commands of the last terms that this run of the
-/// node has led. For any other term it gives no answer: "not applied" might be right for a second copy but wrong for the first. Pump
-/// thread.</summary>
+/// <summary>Accepts each forwarded command only once. Connections deliver nothing twice, but the promise that a write is applied at most once must not depend
+/// on that. Each command names the term whose leader it is for. The gate remembers the commands of the last terms that this run of the node has led. For any
+/// other term it gives no response: "not applied" might be right for a second copy but wrong for the first. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
     /// <summary>How many ids below a sender's newest one are remembered: far more than can overtake each other on the way.</summary>
     private const int WindowIds = 1 << 16;
 
-    /// <summary>How many terms are remembered. A sender that is further behind gets no answer and times out.</summary>
+    /// <summary>How many terms are remembered. A sender that is further behind gets no response and times out.</summary>
     private const int MaxTerms = 4;
 
     /// <summary>Maximum number of runs of other members to remember, over all these terms. Each takes 8 KiB.</summary>

@@ -4,9 +4,9 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>The leader's side of forwarding. Accepts each write from another member once, and only as leader of the term that it is meant for;
-/// refuses all others. Pump thread.</summary>
-/// <param name="context">What the pump's parts share.</param>
+/// <summary>The leader's side of forwarding. Accepts each write from another member once, and only as leader of the term that it is meant for; refuses all
+/// others. Event loop only.</summary>
+/// <param name="context">The state that all loop components share.</param>
 /// <param name="pool">Provides the waiters.</param>
 /// <param name="responder">Sends the refusals.</param>
 /// <param name="accept">Receives the writes to propose.</param>
@@ -29,7 +29,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
     /// <summary>Starts accepting commands for that term, because this node leads it.</summary>
     public void Lead(long term) => _deduplicator.Lead(term);
 
-    /// <summary>Handles writes from another node. A node that is not a member gets no answer.</summary>
+    /// <summary>Handles writes from another node. A node that is not a member gets no response.</summary>
     public void Handle(ForwardInput input)
     {
         ForwardRequest request = input.Request;
@@ -54,7 +54,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         }
     }
 
-    /// <summary>Repeats answers that another member is missing.</summary>
+    /// <summary>Repeats responses that another member is missing.</summary>
     public void Handle(ForwardQuery query)
     {
         if (!context.Core.Knows(query.From))

@@ -7,11 +7,11 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Collects answers to other members' writes during a pass, and sends them in as few frames as possible. If an answer is lost, the member
-/// asks for it again. Pump thread.</summary>
+/// <summary>Collects responses to other members' writes during an iteration, and sends them in as few frames as possible. If a response is lost, the member
+/// asks for it again. Event loop only.</summary>
 internal sealed class ForwardResponder(LoopContext context)
 {
-    /// <summary>How many bytes to encode in one pass. Small requests can have gigabytes of results, and the pump must go on to send heartbeats. No
+    /// <summary>How many bytes to encode in one iteration. Small requests can have gigabytes of results, and the event loop must go on to send heartbeats. No
     /// connection would take so much at once anyway.</summary>
     private const int MaxBytesPerIteration = 64 << 20;
 
@@ -40,14 +40,14 @@ internal sealed class ForwardResponder(LoopContext context)
         peer.Recent.Add(entry);
     }
 
-    /// <summary>The answer to a member's write; null if none is known.</summary>
+    /// <summary>The response to a member's write; null if none is known.</summary>
     public ForwardedResult? Find(NodeId to, ulong id) => PeerOf(to).Recent.Find(id);
 
-    /// <summary>Stores an answer without sending it, for when the member asks.</summary>
+    /// <summary>Stores a response without sending it, for when the member asks.</summary>
     public void Remember(NodeId to, in ForwardedResult response) => PeerOf(to).Recent.Add(response);
 
-    /// <summary>Sends the known answers to the writes that a member asks about. They go over the heartbeats' channel, because the other one may be
-    /// broken or full. But "unknown" must not overtake the real answer, which may only be slow.</summary>
+    /// <summary>Sends the known responses to the writes that a member asks about. They go over the heartbeats' channel, because the other one may be broken or
+    /// full. But "unknown" must not overtake the real response, which may only be slow.</summary>
     public void Resend(ForwardQuery query)
     {
         RecentResponses recent = PeerOf(query.From).Recent;

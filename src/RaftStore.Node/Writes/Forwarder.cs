@@ -10,15 +10,15 @@ using RaftStore.Raft.Roles;
 namespace RaftStore.Node.Writes;
 
 /// <summary>Forwards writes to the leader and remembers them until it answers. A write is sent to a leader only once. It is sent again only after that leader
-/// refused it, or if it certainly never left. Many writes share a frame, which <see cref="PeerRpc"/> does not support. Pump thread.</summary>
+/// refused it, or if it certainly never left. Many writes share a frame, which <see cref="PeerRpc"/> does not support. Event loop only.</summary>
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read here shows it.</remarks>
 internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteFinisher finish)
 {
-    /// <summary>How many heartbeat intervals to wait for answers from a former leader. If it is alive and hears from the new leader, it answers within one or
+    /// <summary>How many heartbeat intervals to wait for responses from a former leader. If it is alive and hears from the new leader, it answers within one or
     /// two.</summary>
     private const int LateHeartbeats = 5;
 
-    /// <summary>An answer is overdue after this many heartbeat intervals. Most arrive within one.</summary>
+    /// <summary>A response is overdue after this many heartbeat intervals. Most arrive within one.</summary>
     private const int OverdueHeartbeats = 2;
 
     private readonly WriteTable _pending = new();
@@ -53,7 +53,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    /// <summary>Handles the leader's answers.</summary>
+    /// <summary>Handles the leader's responses.</summary>
     public void Handle(ForwardResponse response)
     {
         context.Core.LearnCommit(response, response.AppliedIndex);
@@ -63,7 +63,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             {
                 if (IsOverdue(write))
                 {
-                    // More answers may be lost than one question could list.
+                    // More responses may be lost than one request could list.
                     _nextQueryMs = context.NowMs;
                 }
 
@@ -91,7 +91,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // The answers are lost with the connection. The writes may have been applied, or may still be.
+    // The responses are lost with the connection. The writes may have been applied, or may still be.
     private void GiveUp(NodeId peer)
     {
         for (WriteWaiter? write = _pending.First; write is not null;)
@@ -107,7 +107,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    /// <summary>Asks for overdue answers, and stops waiting for those that will probably never come.</summary>
+    /// <summary>Asks for overdue responses, and stops waiting for those that will probably never come.</summary>
     public void Tick()
     {
         if (_followed != (context.Core.Leader, context.Core.Term))
@@ -153,7 +153,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // A former leader that does not answer hangs or is cut off. Its writes may have been applied, or may still be. Tell their callers now instead of at their
+    // A former leader that does not respond hangs or is cut off. Its writes may have been applied, or may still be. Tell their callers now instead of at their
     // deadlines.
     private void GiveUpFormerLeaders()
     {
@@ -169,7 +169,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // Answers can be lost when a connection is replaced, and the leader may not notice. If the writes are merely slow, it does not answer this question.
+    // Answers can be lost when a connection is replaced, and the leader may not notice. If the writes are merely slow, it does not respond this request.
     private void QueryOverdue()
     {
         if (context.NowMs < _nextQueryMs || _pending.First is not { } oldest || !IsOverdue(oldest))

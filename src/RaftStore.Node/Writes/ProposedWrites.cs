@@ -5,8 +5,8 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Writes whose entries are in this node's log, until readers see their effect and their callers have an answer. Pump thread.</summary>
-/// <param name="context">What the pump's parts share.</param>
+/// <summary>Writes whose entries are in this node's log, until readers see their effect and their callers have a response. Event loop only.</summary>
+/// <param name="context">The state that all loop components share.</param>
 /// <param name="retry">Receives writes of local callers that were certainly not applied, to try them again.</param>
 /// <param name="finish">Ends a write that is no longer in any list.</param>
 internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)

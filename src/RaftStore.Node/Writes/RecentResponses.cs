@@ -3,21 +3,21 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>The latest answers to one member's forwarded writes, in case they get lost. Pump thread.</summary>
+/// <summary>The latest responses to one member's forwarded writes, in case they get lost. Event loop only.</summary>
 internal sealed class RecentResponses
 {
-    /// <summary>How many answers are kept. A member's ids are consecutive, so an answer stays until this many later ones have come: 0.4 s at 10,000
-    /// writes per second, twice as long as the member waits before it asks.</summary>
+    /// <summary>How many responses are kept. A member's ids are consecutive, so a response stays until this many later ones have come: 0.4 s at 10,000 writes
+    /// per second, twice as long as the member waits before it asks.</summary>
     public const int MaxResponses = 4096;
 
-    /// <summary>Longer answers, which include a key's previous value, are not kept. If one is lost, the outcome is reported as unknown.</summary>
+    /// <summary>Longer responses, which include a key's previous value, are not kept. If one is lost, the outcome is reported as unknown.</summary>
     public const int MaxResponseBytes = 2 << 10;
 
     private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];
 
     public RecentResponses() => Array.Fill(_responses, Unknown(ulong.MaxValue));
 
-    /// <summary>Stores an answer.</summary>
+    /// <summary>Stores a response.</summary>
     public void Add(in ForwardedResult response)
     {
         ref ForwardedResult slot = ref _responses[response.Id % MaxResponses];
@@ -27,7 +27,7 @@ internal sealed class RecentResponses
         }
     }
 
-    /// <summary>Finds the answer to a write that has arrived.</summary>
+    /// <summary>Finds the response to a write that has arrived.</summary>
     /// <returns>Null while the write is pending.</returns>
     public ForwardedResult? Find(ulong id)
     {

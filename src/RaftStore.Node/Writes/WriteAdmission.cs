@@ -5,8 +5,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Decides for each write that this leader is about to propose whether there is room for it: in memory, on its own disk, and on the disks of
-/// a majority. Pump thread.</summary>
+/// <summary>Decides for each write that this leader is about to propose whether there is room for it: in memory, on its own disk, and on the disks of a
+/// majority. Event loop only.</summary>
 internal sealed class WriteAdmission(LoopContext context, LogState log)
 {
     private long _bytesLeft;

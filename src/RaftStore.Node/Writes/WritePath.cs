@@ -6,8 +6,8 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Handles every write on this node. It proposes them if this node leads, and forwards them if another node does. If there is no leader,
-/// they wait until their deadline, or until the wait is hopeless. A write is retried only if it was certainly not applied. Pump thread.</summary>
+/// <summary>Handles every write on this node. It proposes them if this node leads, and forwards them if another node does. If there is no leader, they wait
+/// until their deadline, or until the wait is hopeless. A write is retried only if it was certainly not applied. Event loop only.</summary>
 internal sealed class WritePath : LoopComponent
 {
     private readonly LoopContext _context;
@@ -147,7 +147,7 @@ internal sealed class WritePath : LoopComponent
 
     public override void Applied() => _forwarder.FinishApplied();
 
-    /// <summary>Sends other members the answers from this pass.</summary>
+    /// <summary>Sends other members the responses from this iteration.</summary>
     public override void EndIteration() => _responder.Flush();
 
     public override void Stop()
