@@ -15,7 +15,7 @@ public enum AdminResult
     /// <summary>No leader was found in time, or an earlier change did not finish in time. Nothing was changed.</summary>
     TimedOut = 2,
 
-    /// <summary>It may have been done, or may still be.</summary>
+    /// <summary>The outcome is unknown: the change may have been made, or may still be.</summary>
     Unknown = 3,
 
     /// <summary>Too many requests are waiting. Nothing was changed.</summary>
@@ -36,13 +36,13 @@ public enum AdminResult
     /// <summary>The learner is too far behind, or does not respond.</summary>
     NotCaughtUp = 9,
 
-    /// <summary>Too few of the remaining voters answer, or only one of two would remain.</summary>
+    /// <summary>Too few of the remaining voters respond, or only one of two voters would remain.</summary>
     WouldLoseQuorum = 10,
 
     /// <summary>No voter would remain.</summary>
     NoVoterLeft = 11,
 
-    /// <summary>The cluster has as many members as it may.</summary>
+    /// <summary>The cluster has the maximum number of members.</summary>
     TooManyMembers = 12,
 
     /// <summary>The target of a transfer is not another voter, or there is no other voter.</summary>
@@ -63,13 +63,11 @@ public enum AdminResult
     /// <summary>The state to trust differs from a majority's.</summary>
     MajorityDiffers = 18,
 
-    /// <summary>There has been no leader for so long that the caller should ask another node. Nothing was changed. Never sent on the wire, because
-    /// only a leader is asked there.</summary>
+    /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This value is never sent on the
+    /// wire.</summary>
     NoLeader = 19,
 }
 
 /// <summary>The outcome of a membership change, a leadership transfer or a repair.</summary>
-/// <param name="Result">The result.</param>
-/// <param name="Member">The member it is about; for an added member, its new id.</param>
-/// <param name="Repair">The progress of a repair.</param>
+/// <param name="Member">The affected member; for an added member, its new id.</param>
 public readonly record struct AdminOutcome(AdminResult Result, NodeId Member, RepairStatus Repair = default);

@@ -5,17 +5,17 @@ using RaftStore.Raft.Roles;
 namespace RaftStore.Node;
 
 /// <summary>The cluster as the leader sees it, or as this node does if there is no leader.</summary>
-/// <param name="FromLeader">True if the leader answered. Only then are the other members' numbers known.</param>
+/// <param name="FromLeader">True if the view comes from the leader. Only then is the other members' progress known.</param>
 public sealed record ClusterView(bool FromLeader, NodeId Leader, long Term, long CommitIndex, IReadOnlyList<ClusterMemberView> Members);
 
 /// <summary>One member of a <see cref="ClusterView"/>; -1 means unknown.</summary>
 /// <param name="IsVoter">False for a learner.</param>
-/// <param name="IsCaughtUp">For a learner: whether the leader could give it a vote now.</param>
+/// <param name="IsCaughtUp">For a learner: whether the leader could promote it now.</param>
 /// <param name="Snapshot">Progress of the snapshot that the leader is sending it; null if there is none.</param>
 public sealed record ClusterMemberView(
     Member Member, bool IsVoter, bool IsCaughtUp, long MatchIndex, long AppliedIndex, long LastContactMs, SnapshotTransfer? Snapshot = null)
 {
-    /// <summary>Whether it has disk space and memory, according to its last report.</summary>
+    /// <summary>Whether the member has free disk space and memory, according to its last report.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
 }
 

@@ -4,10 +4,10 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node;
 
-/// <summary>Limits and times of one node.</summary>
+/// <summary>The limits and settings of one node.</summary>
 public sealed record NodeOptions
 {
-    /// <summary>The core's own options.</summary>
+    /// <summary>The options of the Raft core: node id, timeouts and replication limits.</summary>
     public required RaftOptions Raft { get; init; }
 
     /// <summary>The cluster. Messages from another one are dropped.</summary>
@@ -36,7 +36,7 @@ public sealed record NodeOptions
     /// <summary>The largest quota that this node has memory for, in bytes; 0 if it takes no part in choosing the cluster's.</summary>
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>If the store takes more memory than this many bytes, applying waits until what was dropped is reclaimed.</summary>
+    /// <summary>The store's memory limit in bytes. Above it, applying waits until dropped versions are reclaimed.</summary>
     public long MaxStoreBytes { get; init; } = long.MaxValue;
 
     /// <summary>The size of a snapshot chunk on the wire, in bytes. It is small enough to stay off the large-object heap, which only a full
@@ -46,8 +46,8 @@ public sealed record NodeOptions
     /// <summary>Maximum snapshot bytes to read or write per second, so that disk and processor have time for writes.</summary>
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
-    /// <summary>On a full disk, puts are refused once the log has less space than this left. The rest is for deletions, compactions and settings. A follower
-    /// also needs it for what its leader had sent before it heard that the disk is full: tens of thousands of deletions, or a full window of puts.</summary>
+    /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserve is for deletions, compactions and settings. A
+    /// follower also needs it for entries that were in flight when its disk filled up: tens of thousands of deletions, or a full window of puts.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
     /// <summary>Receives the durations of syncs, commits and applying; null to measure nothing.</summary>

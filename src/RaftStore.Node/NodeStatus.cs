@@ -8,31 +8,31 @@ namespace RaftStore.Node;
 /// <summary>A node's status, as it sees itself. Immutable.</summary>
 public sealed record NodeStatus
 {
-    /// <summary>This node.</summary>
+    /// <summary>This node's id in the cluster.</summary>
     public required NodeId Id { get; init; }
 
-    /// <summary>Its role.</summary>
+    /// <summary>The node's current Raft role.</summary>
     public required RaftRole Role { get; init; }
 
-    /// <summary>Its term.</summary>
+    /// <summary>The node's current term.</summary>
     public required long Term { get; init; }
 
-    /// <summary>The leader that it follows. It names itself only once the first entry of its term is applied.</summary>
+    /// <summary>The known leader, or none. A leader names itself only once the first entry of its term is applied.</summary>
     public required NodeId Leader { get; init; }
 
-    /// <summary>Its commit index.</summary>
+    /// <summary>The highest log index that the node knows to be committed.</summary>
     public required long CommitIndex { get; init; }
 
-    /// <summary>Its applied index.</summary>
+    /// <summary>The last log index whose effect readers can see.</summary>
     public required long AppliedIndex { get; init; }
 
-    /// <summary>Its durable index.</summary>
+    /// <summary>The last log index that is synced to this node's disk.</summary>
     public required long DurableIndex { get; init; }
 
     /// <summary>The first entry still in memory.</summary>
     public required long FirstIndex { get; init; }
 
-    /// <summary>The last entry in its newest durable snapshot; 0 if there is none.</summary>
+    /// <summary>The last entry in the node's newest durable snapshot; 0 if there is none.</summary>
     public required long SnapshotIndex { get; init; }
 
     /// <summary>The current members, according to the newest entry in the log.</summary>
@@ -44,8 +44,8 @@ public sealed record NodeStatus
     /// <summary>True once an applied entry has removed this node from the cluster for good.</summary>
     public bool IsRemoved => AppliedConfiguration.WasRemoved(Id);
 
-    /// <summary>A time on the event loop's clock, in milliseconds: the state includes everything committed by then, so its age is at most the time since then.
-    /// -1 if unknown.</summary>
+    /// <summary>The state includes everything committed before this time on the node's clock, in milliseconds; -1 if unknown. It bounds the staleness of local
+    /// reads.</summary>
     public required long FreshAsOfMs { get; init; }
 
     /// <summary>How long a log write with its sync took, over the last 1,024 of them.</summary>
@@ -69,8 +69,8 @@ public sealed record NodeStatus
     /// <summary>The progress of this node's repair.</summary>
     public RepairStatus Repair { get; init; }
 
-    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. It is updated only
-    /// when something else here changes; under a leader that is at every heartbeat.</summary>
+    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. It is refreshed only when
+    /// another field changes, which happens at least once per heartbeat while there is a leader.</summary>
     public required long UnappliedBytes { get; init; }
 
     /// <summary>Bytes of the log in memory, applied or not. It is updated like <see cref="UnappliedBytes"/>.</summary>
@@ -85,18 +85,18 @@ public sealed record NodeStatus
     /// <summary>How much disk space is missing for a snapshot; null if there is enough.</summary>
     public DiskShortage? DiskShortage { get; init; }
 
-    /// <summary>False while the process is short of memory, according to <see cref="Replica.ReportMemory"/>. A leader then refuses puts.</summary>
+    /// <summary>False while the process is low on memory, according to <see cref="Runtime.Replica.ReportMemory"/>. A leader then refuses puts.</summary>
     public required bool HasMemory { get; init; }
 }
 
 /// <summary>A snapshot from another node that arrived damaged and is requested again.</summary>
 /// <param name="Sender">The leader that sent it.</param>
-/// <param name="LastIncluded">The last entry in it.</param>
-/// <param name="Reason">What is wrong with it.</param>
+/// <param name="LastIncluded">The last entry in the snapshot.</param>
+/// <param name="Reason">What is wrong with the snapshot.</param>
 public sealed record RefusedSnapshot(NodeId Sender, EntryId LastIncluded, string Reason);
 
 /// <summary>A snapshot that was found damaged on this node's disk while it was being sent. It is not sent again, and a new one replaces it.</summary>
-/// <param name="LastIncluded">The last entry in it.</param>
+/// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
 
@@ -123,7 +123,7 @@ public sealed record DivergenceReport(long Index, string OwnHash, string OtherHa
 
 /// <summary>The progress of loading a snapshot. The old state is dropped first, so that memory holds only one. Until the snapshot is loaded, the node serves no
 /// data and does not lead.</summary>
-/// <param name="LastIncluded">The last entry in it.</param>
-/// <param name="LoadedBytes">Bytes of it loaded so far.</param>
-/// <param name="LengthBytes">Its length in bytes.</param>
+/// <param name="LastIncluded">The last entry in the snapshot.</param>
+/// <param name="LoadedBytes">Bytes of the snapshot loaded so far.</param>
+/// <param name="LengthBytes">The snapshot's length in bytes.</param>
 public sealed record SnapshotLoad(EntryId LastIncluded, long LoadedBytes, long LengthBytes);

@@ -20,8 +20,7 @@ public enum RepairStage
 }
 
 /// <summary>The progress of a repair.</summary>
-/// <param name="Stage">The stage.</param>
 /// <param name="Index">The last entry in the snapshot being received, or received last; 0 before the first.</param>
-/// <param name="ReceivedBytes">Bytes of it received.</param>
-/// <param name="LengthBytes">Its length in bytes; 0 if unknown.</param>
+/// <param name="ReceivedBytes">Bytes of the snapshot received so far.</param>
+/// <param name="LengthBytes">The snapshot's length in bytes; 0 if unknown.</param>
 public readonly record struct RepairStatus(RepairStage Stage, long Index, long ReceivedBytes, long LengthBytes);

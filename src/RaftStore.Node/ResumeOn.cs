@@ -6,7 +6,7 @@ public enum ResumeOn
     /// <summary>The thread pool. The caller may block and take its time.</summary>
     ThreadPool,
 
-    /// <summary>The event loop's thread, if that is faster. The caller promises to be quick and never to block. This saves waking another thread, which costs
-    /// more than a short response.</summary>
+    /// <summary>The event loop's thread, if that is faster. The continuation must be short and must never block. This saves a thread wake-up, which costs more
+    /// than writing a short response.</summary>
     EventLoop,
 }

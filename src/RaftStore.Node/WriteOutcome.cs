@@ -8,17 +8,17 @@ public enum WriteCertainty
     /// <summary>Committed and applied, with the result in <see cref="WriteOutcome.Result"/>.</summary>
     Applied,
 
-    /// <summary>Not applied, and never will be.</summary>
+    /// <summary>The write was not applied, and never will be.</summary>
     NotApplied,
 
-    /// <summary>It may have been applied, or may still be.</summary>
+    /// <summary>The write may have been applied, or may still be.</summary>
     Unknown,
 }
 
 /// <summary>Why a request was refused.</summary>
 public enum RefusalReason
 {
-    /// <summary>It was not refused.</summary>
+    /// <summary>The request was not refused.</summary>
     None,
 
     /// <summary>There is no known leader, or the known one no longer leads.</summary>
@@ -45,10 +45,10 @@ public enum RefusalReason
     /// <summary>The deadline passed.</summary>
     TimedOut,
 
-    /// <summary>The command is beyond the quota of the node that the client asked. The server decides this before the replica sees the command.</summary>
+    /// <summary>The command exceeds the quota of the node that received it. The server checks this before the replica sees the command.</summary>
     NodeQuota,
 
-    /// <summary>The command needs newer rules than all members are known to support. The server decides this, too.</summary>
+    /// <summary>The command needs a newer rules version than all members are known to support. The server checks this, too.</summary>
     OldRules,
 }
 

@@ -19,7 +19,6 @@ public static class BootstrapCodec
     /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>
     public const int MaxAddressLength = 260;
 
-    /// <summary>Encodes a status.</summary>
     public static byte[] Encode(BootstrapStatus status)
     {
         return ProtobufMessages.Encode(new BootstrapMessage
@@ -38,12 +37,12 @@ public static class BootstrapCodec
     }
 
     /// <summary>Decodes a status and checks every length in it.</summary>
-    /// <returns>Null if the bytes are malformed; <paramref name="error"/> then says how.</returns>
+    /// <returns>Null if the bytes are malformed; <paramref name="error"/> then holds the reason.</returns>
     public static BootstrapStatus? TryDecode(ReadOnlySpan<byte> bytes, out string? error)
     {
         if (ProtobufMessages.TryParse<BootstrapMessage>(bytes) is not { } message)
         {
-            error = "it is not a formation message";
+            error = "it is not a bootstrap message";
             return null;
         }
 
@@ -71,15 +70,15 @@ public static class BootstrapCodec
         };
     }
 
-    /// <summary>Decodes a status that arrived on that initial member's connection. An initial member may only speak for itself.</summary>
+    /// <summary>Decodes a status that arrived on the connection from <paramref name="sender"/>, and checks that it names that sender.</summary>
     /// <exception cref="HandshakeException">The bytes are malformed, or the status is in another node's name.</exception>
     public static BootstrapStatus DecodeFrom(string sender, ReadOnlySpan<byte> bytes)
     {
         BootstrapStatus status = TryDecode(bytes, out string? error)
-            ?? throw new HandshakeException($"{sender} sent a malformed formation message: {error}");
+            ?? throw new HandshakeException($"{sender} sent a malformed bootstrap message: {error}");
         return string.Equals(status.From, sender, StringComparison.Ordinal)
             ? status
-            : throw new HandshakeException($"{sender} sent a formation message in the name of {status.From}");
+            : throw new HandshakeException($"{sender} sent a bootstrap message in the name of {status.From}");
     }
 
     private static string? Check(BootstrapMessage message)
@@ -96,7 +95,7 @@ public static class BootstrapCodec
 
         if (message.InitialMembers.Length is 0 or > MaxInitialMembers || message.Met.Length > MaxInitialMembers)
         {
-            return $"it lists {message.InitialMembers.Length} founders, and {message.Met.Length} as met, but only 1 to {MaxInitialMembers} are allowed";
+            return $"it lists {message.InitialMembers.Length} initial members, and {message.Met.Length} as met, but only 1 to {MaxInitialMembers} are allowed";
         }
 
         bool areMembersValid = message.InitialMembers.All(member => IsName(member.Name) && member.PeerAddress.Length is > 0 and <= MaxAddressLength)

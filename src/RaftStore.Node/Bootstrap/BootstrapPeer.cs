@@ -2,33 +2,33 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>What one initial member knows about another. It believes only messages from the other's current run: they must echo a challenge that was drawn
-/// after that run was first heard of. Messages from an earlier run, however late they arrive, echo an older challenge.</summary>
+/// <summary>The bootstrap state of one other initial member. Only messages from the peer's current run are trusted: they must echo a challenge that was
+/// generated after that run was first seen. Delayed messages from an earlier run echo an older challenge.</summary>
 internal sealed class BootstrapPeer(Member member)
 {
     private ulong _incarnation;
     private long _lastSequence;
 
-    /// <summary>Its entry in the initial cluster.</summary>
+    /// <summary>The peer's entry in the initial cluster.</summary>
     public Member Member { get; } = member;
 
-    /// <summary>The challenge that it must echo to be trusted; 0 until it is first heard.</summary>
+    /// <summary>The challenge that the peer must echo to be trusted; 0 until its first message arrives.</summary>
     public ulong Challenge { get; private set; }
 
-    /// <summary>Its challenge to this node, which this node must echo.</summary>
+    /// <summary>The peer's challenge, which this node must echo.</summary>
     public ulong Echo { get; private set; }
 
-    /// <summary>The latest of its messages that is trusted, or null.</summary>
+    /// <summary>The peer's latest message that echoed the current challenge, or null.</summary>
     public BootstrapStatus? Verified { get; private set; }
 
-    /// <summary>When it was last heard, in monotonic milliseconds; -1 for never.</summary>
+    /// <summary>When the peer's last message arrived, in monotonic milliseconds; -1 for never.</summary>
     public long LastHeardMs { get; private set; } = -1;
 
-    /// <summary>Why it cannot be reached now, for people to read; null if nothing is known to be wrong.</summary>
+    /// <summary>Why the peer is unreachable, for status messages; null if no error is known.</summary>
     public string? Error { get; set; }
 
-    /// <summary>Handles one of its messages.</summary>
-    /// <returns>True if this changed what is known about it, or what it must be told.</returns>
+    /// <summary>Handles a message from the peer.</summary>
+    /// <returns>True if the peer's state changed, or if it needs a new echo.</returns>
     public bool Receive(BootstrapStatus status, long nowMs, Func<ulong> random)
     {
         bool isNewIncarnation = status.Incarnation != _incarnation || Challenge == 0;

@@ -5,8 +5,8 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Turns initial members with empty disks into one cluster, once. A pure state machine: it does no I/O, starts no thread and reads no clock. Its
-/// caller carries the messages and makes identities durable. One thread at a time.</summary>
+/// <summary>Bootstraps exactly one cluster from initial members with empty disks. It is a pure state machine: the caller sends the messages, writes the
+/// identities and supplies the time. Not thread-safe.</summary>
 /// <remarks>
 /// <para>An initial member is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; its identity on disk records both. The first initial member by
 /// name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
@@ -23,9 +23,9 @@ namespace RaftStore.Node.Bootstrap;
 /// (<see cref="BootstrapPeer"/>). So no initial member that confirmed c' was or will be formed in c. If no disk was lost, this also holds for the coordinator
 /// of c, and so c was never formed: a contradiction. If the coordinator lost its disk while it alone was formed, c had a single member with a vote, which is
 /// not a quorum of two or more. If another member was formed too, it answers "formed", and c' never begins.</para>
-/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with its c and draws no other. This is safe because c belongs to one
-/// list and one coordinator, and it keeps the number of ids low: unless a disk is lost, there is only ever one. If the list was changed meanwhile,
-/// the old c is worthless and a new one is drawn, which is safe by the argument above.</para>
+/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. This is safe because c belongs to one list and one coordinator.
+/// So unless a disk is lost, only one id ever exists. If the list was changed meanwhile, the coordinator picks a new id, which is safe by the argument
+/// above.</para>
 /// <para><b>Lost disks:</b> an initial member stops if it is not formed and meets a formed cluster, other than its own, that has a member of its name. Under
 /// its old id it may already have voted.</para>
 /// </remarks>
@@ -46,13 +46,13 @@ public sealed class BootstrapProtocol
     /// <param name="name">This node; one of <paramref name="initialMembers"/>.</param>
     /// <param name="initialMembers">The initial cluster, made by <see cref="InitialCluster.Create"/>.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
-    /// <param name="random">Returns random numbers that nobody can guess or repeat.</param>
+    /// <param name="random">Returns unpredictable random numbers.</param>
     /// <exception cref="ArgumentException">This node is not among the initial members, or the identity is another node's.</exception>
     public BootstrapProtocol(string name, Configuration initialMembers, NodeIdentity? identity, Func<ulong> random)
     {
         if (initialMembers.FindByName(name) is null)
         {
-            throw new ArgumentException($"{name} is not one of the founders.", nameof(initialMembers));
+            throw new ArgumentException($"{name} is not one of the initial members.", nameof(initialMembers));
         }
 
         if (identity is not null && !string.Equals(identity.Name, name, StringComparison.Ordinal))
@@ -72,18 +72,19 @@ public sealed class BootstrapProtocol
     /// <summary>The initial members other than this node, sorted by name.</summary>
     public IEnumerable<Member> Others => _others.Select(other => other.Member);
 
-    /// <summary>True if one of them belongs to a formed cluster.</summary>
+    /// <summary>True if another initial member reports that its cluster is formed.</summary>
     public bool HasMetFormed => _others.Any(other => other.Verified is { IsFormed: true });
 
     /// <summary>The status to send to an initial member now.</summary>
     public BootstrapStatus StatusFor(string peer) => MakeStatus(peer, Find(peer)?.Challenge ?? 0, Find(peer)?.Echo ?? 0);
 
-    /// <summary>Handles a message from an initial member, or from a node that believes it is one.</summary>
-    /// <returns>True if the others should hear from this node again at once.</returns>
+    /// <summary>Handles a status from another node. It is ignored unless the sender is an initial member.</summary>
+    /// <returns>True if this node should send its status to the others at once.</returns>
     public bool Receive(BootstrapStatus status, long nowMs) =>
         string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
 
-    /// <summary>The response to a node that is not in this node's list. It shows that node how the lists differ.</summary>
+    /// <summary>The status to return to the sender of <paramref name="status"/>. A sender that is not an initial member learns from it how the two lists
+    /// differ.</summary>
     public BootstrapStatus ResponseTo(BootstrapStatus status) =>
         Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
 
@@ -127,8 +128,8 @@ public sealed class BootstrapProtocol
     }
 
     /// <summary>Takes all steps that are possible now, until it has to wait, is formed, or has to stop.</summary>
-    /// <param name="makeDurable">Makes an identity durable before it returns. No messages may be sent meanwhile. If it throws, it is unknown whether
-    /// the identity is durable, and the process must end.</param>
+    /// <param name="makeDurable">Makes an identity durable before it returns. No messages may be sent meanwhile. If it throws, the identity may or may not be
+    /// durable, and the node must stop.</param>
     /// <returns>The next step; never <see cref="BootstrapAction.WriteIdentity"/>.</returns>
     public BootstrapStep Advance(Action<NodeIdentity> makeDurable)
     {
@@ -273,12 +274,11 @@ public enum BootstrapAction
     /// <summary>The cluster is formed and <see cref="BootstrapStep.Identity"/> is durable. From now on this node may vote.</summary>
     Formed,
 
-    /// <summary>End the process with exit code 3 and <see cref="BootstrapStep.Reason"/>.</summary>
+    /// <summary>Stop the node and report <see cref="BootstrapStep.Reason"/> (exit code 3).</summary>
     Stop,
 }
 
 /// <summary>A result of <see cref="BootstrapProtocol.Next"/>.</summary>
-/// <param name="Action">The step.</param>
 /// <param name="Identity">Set for <see cref="BootstrapAction.WriteIdentity"/> and <see cref="BootstrapAction.Formed"/>.</param>
 /// <param name="Reason">For <see cref="BootstrapAction.Stop"/>: the last line to print.</param>
 public readonly record struct BootstrapStep(BootstrapAction Action, NodeIdentity? Identity = null, string? Reason = null);

@@ -4,11 +4,10 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Says in one sentence why a cluster is not formed yet, for status, health and the log. Problems that a person must solve come first, then
-/// those that only need time.</summary>
+/// <summary>Explains in one sentence why a cluster is not formed yet, for status, health and the log. Problems that need an operator come first.</summary>
 internal static class BootstrapReport
 {
-    /// <summary>How long an initial member may be silent before the sentence calls it gone: several rounds of messages.</summary>
+    /// <summary>An initial member is reported as missing after this long without a message: several rounds.</summary>
     private const long SilentAfterMs = 3000;
 
     public static string Describe(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity, long nowMs) =>
@@ -34,7 +33,7 @@ internal static class BootstrapReport
 
             if (InitialCluster.DescribeDifference(initialMembers, status.InitialMembers, name, other.Member.Name) is { } difference)
             {
-                return $"the lists of founders differ: {difference}; start both with the same --cluster";
+                return $"the lists of initial members differ: {difference}; start both with the same --cluster";
             }
         }
 
@@ -79,11 +78,11 @@ internal static class BootstrapReport
         if (!string.Equals(coordinator, name, StringComparison.Ordinal))
         {
             return identity is null
-                ? $"all founders have met; waiting for {coordinator} to choose the cluster's id"
-                : $"this node has confirmed cluster {identity.Cluster}; waiting for {coordinator} to hear from every founder";
+                ? $"all initial members have met; waiting for {coordinator} to choose the cluster's id"
+                : $"this node has confirmed cluster {identity.Cluster}; waiting for {coordinator} to hear from every initial member";
         }
 
         IEnumerable<string> open = others.Where(other => identity is null || other.Verified!.Cluster != identity.Cluster).Select(other => other.Member.Name);
-        return $"all founders have met; waiting for {string.Join(", ", open)} to confirm";
+        return $"all initial members have met; waiting for {string.Join(", ", open)} to confirm";
     }
 }

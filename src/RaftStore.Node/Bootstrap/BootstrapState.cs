@@ -5,8 +5,8 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Tracks a node from its start until it belongs to a cluster. It decides what follows from the disk and from each step of the search, and
-/// how the node introduces itself meanwhile. It does no I/O and reads no clock; its caller writes identities, carries messages and asks to join.</summary>
+/// <summary>Tracks a node from its start until it belongs to a cluster. It turns discovery steps into transitions, and responds to probes. It does no I/O and
+/// reads no clock: the caller writes identities, sends messages and requests to join. Thread-safe.</summary>
 public sealed class BootstrapState
 {
     private readonly Lock _gate = new();
@@ -21,8 +21,8 @@ public sealed class BootstrapState
     private PeerInfo? _member;
 
     /// <summary>Starts from what is on disk.</summary>
-    /// <param name="self">The node's name, life and addresses.</param>
-    /// <param name="discovery">Its search; null for a node that was given a list of initial members or a cluster to join.</param>
+    /// <param name="self">The node's name, incarnation and addresses.</param>
+    /// <param name="discovery">DNS discovery; null if the node was configured with initial members or with a cluster to join.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
     /// <param name="configured">The configured list of initial members; null for none.</param>
     public BootstrapState(PeerInfo self, PeerDiscovery? discovery, NodeIdentity? identity, Configuration? configured)
@@ -31,7 +31,7 @@ public sealed class BootstrapState
         _discovery = discovery;
         _identity = identity;
 
-        // A formed node answers initial members that were away. A forming one continues with the list on its disk.
+        // A formed node still responds to initial members that were offline. A forming node continues with the list on its disk.
         bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || discovery is not null);
         _initialMembers = hasOwnList ? new Configuration(identity!.InitialMembers.Members) : configured;
         if (identity is { State: BootstrapPhase.Forming })
@@ -40,7 +40,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>The list with which initial members are answered; null for none.</summary>
+    /// <summary>The initial members that this node bootstraps with; null if it has none.</summary>
     public Configuration? InitialMembers
     {
         get
@@ -52,10 +52,8 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>How this node introduces itself to one that asks on the peer port. A node that searches knows the sender from now on.</summary>
-    /// <param name="sender">The sender's name.</param>
-    /// <param name="senderAddress">The sender's peer address as it gives it; may be empty.</param>
-    /// <param name="nowMs">The monotonic time.</param>
+    /// <summary>Describes this node to the sender of a probe. During discovery, it also records the sender as a candidate.</summary>
+    /// <param name="senderAddress">The sender's advertised peer address; may be empty.</param>
     public PeerInfo RespondToProbe(string sender, string senderAddress, long nowMs)
     {
         lock (_gate)
@@ -80,7 +78,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Decides what to do after a step of the search.</summary>
+    /// <summary>Decides what to do after a round of discovery.</summary>
     public BootstrapTransition Handle(DiscoveryStep step)
     {
         lock (_gate)
@@ -97,13 +95,13 @@ public sealed class BootstrapState
                 case DiscoveryAction.Bootstrap or DiscoveryAction.Join or DiscoveryAction.Wait:
                     return BootstrapTransition.None;
                 default:
-                    throw new InvalidOperationException($"The search asks for the unknown action {step.Action}.");
+                    throw new InvalidOperationException($"Unknown discovery action {step.Action}.");
             }
         }
     }
 
-    /// <summary>Call this once the bootstrap has ended, as <see cref="BootstrapTransition.Abort"/> asked, and can write nothing more to disk. Its list is
-    /// dropped, unless it has reached the disk and so is this node's list forever.</summary>
+    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the protocol can no longer write to disk. The list of initial members is dropped
+    /// unless it is already durable.</summary>
     public void BootstrapAborted()
     {
         lock (_gate)
@@ -116,7 +114,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this once the bootstrap has made that identity durable.</summary>
+    /// <summary>Call this once the bootstrap protocol has made the identity durable.</summary>
     public void IdentityWritten(NodeIdentity identity)
     {
         lock (_gate)
@@ -127,7 +125,7 @@ public sealed class BootstrapState
     }
 
     /// <summary>Call this when this node starts asking a cluster to add it.</summary>
-    /// <param name="instance">The number of its data directory.</param>
+    /// <param name="instance">The instance id of this node's data directory.</param>
     public void Joining(ulong instance)
     {
         lock (_gate)
@@ -137,7 +135,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this once this node is that member.</summary>
+    /// <summary>Call this once this node is a member of a formed cluster.</summary>
     public void BecameMember(ClusterId cluster, NodeId id)
     {
         lock (_gate)
@@ -147,16 +145,16 @@ public sealed class BootstrapState
     }
 }
 
-/// <summary>What a searching node has to do next.</summary>
+/// <summary>What the caller of <see cref="BootstrapState.Handle"/> must do next.</summary>
 public enum BootstrapTransition
 {
-    /// <summary>Start the next round. A node that is joining may have new addresses to ask.</summary>
+    /// <summary>Start the next round. A joining node may have new addresses to try.</summary>
     None,
 
-    /// <summary>Start forming the cluster of <see cref="BootstrapState.InitialMembers"/>.</summary>
+    /// <summary>Start the bootstrap protocol with <see cref="BootstrapState.InitialMembers"/>.</summary>
     Start,
 
-    /// <summary>End the current formation, then call <see cref="BootstrapState.BootstrapAborted"/>.</summary>
+    /// <summary>Stop the bootstrap protocol, then call <see cref="BootstrapState.BootstrapAborted"/>.</summary>
     Abort,
 
     /// <summary>Ask the cluster to add this node, and call <see cref="BootstrapState.Joining"/>.</summary>

@@ -4,8 +4,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The only message between initial members: the sender's status. It is sent repeatedly, so a lost message costs a moment and a duplicate does
-/// nothing.</summary>
+/// <summary>The only message of the bootstrap protocol. It is sent periodically, so losses and duplicates are harmless.</summary>
 public sealed record BootstrapStatus
 {
     /// <summary>The sender's name.</summary>
@@ -23,13 +22,13 @@ public sealed record BootstrapStatus
     /// <summary>The challenge that the receiver must echo for its next message to be trusted.</summary>
     public required ulong Challenge { get; init; }
 
-    /// <summary>The receiver's last challenge that the sender has heard.</summary>
+    /// <summary>The last challenge that the sender got from the receiver.</summary>
     public required ulong Echo { get; init; }
 
     /// <summary>The sender's initial cluster, or the members of its cluster if <see cref="IsFormed"/>.</summary>
     public required Configuration InitialMembers { get; init; }
 
-    /// <summary>The cluster that the sender is durably founding with exactly <see cref="InitialMembers"/>; none if there is no such cluster.</summary>
+    /// <summary>The cluster that the sender is durably forming with exactly <see cref="InitialMembers"/>; none if there is no such cluster.</summary>
     public required ClusterId Cluster { get; init; }
 
     /// <summary>True if the sender's cluster is formed.</summary>

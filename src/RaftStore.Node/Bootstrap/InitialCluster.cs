@@ -6,8 +6,7 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Turns the initial members in <c>--cluster</c> into a configuration. Only this class assigns their ids.</summary>
 public static class InitialCluster
 {
-    /// <summary>Sorts the initial members by name (ordinal) and gives them the ids 1…n. So every node with the same list, in whatever order, gives every
-    /// initial member the same id.</summary>
+    /// <summary>Sorts the members by name (ordinal) and assigns the ids 1…n, so that the ids do not depend on the order of the list.</summary>
     /// <exception cref="ArgumentException">There is no initial member, or a name occurs twice.</exception>
     public static Configuration Create(IEnumerable<(string Name, string PeerAddress)> initialMembers)
     {
@@ -36,7 +35,7 @@ public static class InitialCluster
     public static bool AreEqual(Configuration one, Configuration other) =>
         ReferenceEquals(one, other) || DescribeDifference(one, other, "this", "the other") is null;
 
-    /// <summary>Describes the first difference between two lists, for the people who wrote them.</summary>
+    /// <summary>Describes the first difference between two lists, for an error message.</summary>
     /// <param name="mine">One list.</param>
     /// <param name="theirs">The other.</param>
     /// <param name="me">Whose list <paramref name="mine"/> is.</param>

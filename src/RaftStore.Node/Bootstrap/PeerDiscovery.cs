@@ -5,27 +5,26 @@ using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Finds initial members or a cluster through DNS, for a node with an empty directory that was given a DNS name instead of a list. All initial members
-/// end up with the same list. It does no I/O and reads no clock; its caller asks the nodes. Any thread may call it.</summary>
+/// <summary>Discovers the initial members or an existing cluster through DNS, for a node with an empty data directory. All initial members end up with the same
+/// list. It does no I/O and reads no clock: the caller sends the probes. Thread-safe.</summary>
 /// <remarks>
-/// <para>In each round the node asks every node that DNS lists, that it has met before, or that has asked it. Each answers with its <em>choice</em>: the list
-/// of initial members that it supports. A node's choice is the list of a node that is already firm, or else the first N by name of all nodes it knows. A node
-/// becomes <em>firm</em>, and only then takes part in <see cref="BootstrapProtocol"/>, once every node it knows has answered with the same choice, in a round
-/// that began after it had that choice itself.</para>
-/// <para><b>Why two different lists are never both founded if a node of one has asked a node of the other:</b> let m found L and x found L'. Let P be
-/// the moment when each last adopted its choice, and r the moment when it then heard the other's; the choice stays the same after P. Say m has asked x.
-/// At that moment x's choice was L, so P(x) is later; and x knows m because m asked it. So x hears m's choice after P(x), which is after P(m). That choice
-/// is L, not L', so x does not become firm. (ADR 10 has the whole argument and its limits.)</para>
+/// <para>In each round the node probes every node that DNS lists, that it has met before, or that has probed it. Each responds with its <em>choice</em>: the
+/// list of initial members that it supports. A node chooses the list of a node that is already firm, or else the first N by name of all nodes it knows. It
+/// becomes <em>firm</em> once every node it knows has responded with the same choice, in a round that began after it made that choice. Only a firm node runs
+/// <see cref="BootstrapProtocol"/>.</para>
+/// <para><b>Why two different lists never both bootstrap if a node of one has probed a node of the other:</b> let m be firm on L, and x on L'. Let P be the
+/// moment when each last changed its choice. Say m has probed x. At that moment x's choice was L, so P(x) is later; and x knows m from the probe. So x gets m's
+/// choice after P(x), which is after P(m). That choice is L, not L', so x does not become firm. ADR 10 has the whole argument and its limits.</para>
 /// </remarks>
 public sealed class PeerDiscovery
 {
-    /// <summary>Maximum number of nodes to ask in a round. If a DNS name lists more, it is not a name for initial members.</summary>
+    /// <summary>The maximum number of nodes to probe in a round: far more than a cluster can have.</summary>
     public const int MaxProbed = 64;
 
     /// <summary>How long a node that DNS no longer lists may be silent before it is forgotten, in milliseconds.</summary>
     public const long ForgottenAfterMs = 60_000;
 
-    /// <summary>After this many rounds in which an initial member has a different choice or does not respond, a firm node starts again.</summary>
+    /// <summary>A firm node starts over after this many rounds in which an initial member has a different choice or does not respond.</summary>
     private const int MaxDissentingRounds = 3;
 
     private readonly Lock _gate = new();
@@ -41,8 +40,7 @@ public sealed class PeerDiscovery
     private int _dissentingRounds;
 
     /// <summary>Starts without a choice.</summary>
-    /// <param name="name">This node.</param>
-    /// <param name="peerAddress">Its peer address, host:port.</param>
+    /// <param name="peerAddress">This node's peer address, host:port.</param>
     /// <param name="incarnation">A random number for this start of the process.</param>
     /// <param name="expect">The number of initial members; 0 for a node that only joins.</param>
     public PeerDiscovery(string name, string peerAddress, ulong incarnation, int expect)
@@ -56,10 +54,8 @@ public sealed class PeerDiscovery
     /// <summary>The number of initial members; 0 for a node that only joins.</summary>
     public int Expect => _expect;
 
-    /// <summary>Answers a node that asks with this node's choice and whether it is firm. From now on this node knows the sender.</summary>
-    /// <param name="sender">The sender's name.</param>
-    /// <param name="peerAddress">The sender's peer address as it gives it; may be empty.</param>
-    /// <param name="nowMs">The monotonic time.</param>
+    /// <summary>Returns this node's choice and whether it is firm, and records the sender as a candidate.</summary>
+    /// <param name="peerAddress">The sender's advertised peer address; may be empty.</param>
     public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string peerAddress, long nowMs)
     {
         lock (_gate)
@@ -73,7 +69,7 @@ public sealed class PeerDiscovery
         }
     }
 
-    /// <summary>Makes that list this node's choice forever, because the data directory records its founding.</summary>
+    /// <summary>Makes the list this node's permanent choice. Call this once it is recorded in the data directory.</summary>
     public void Pin(Configuration initialMembers)
     {
         lock (_gate)
@@ -82,7 +78,7 @@ public sealed class PeerDiscovery
         }
     }
 
-    /// <summary>The addresses to ask in the next round.</summary>
+    /// <summary>The addresses to probe in the next round.</summary>
     /// <param name="listed">The addresses that DNS lists, host:port.</param>
     public ImmutableArray<string> AddressesToProbe(IEnumerable<string> listed)
     {
@@ -104,8 +100,7 @@ public sealed class PeerDiscovery
     /// <summary>Decides what to do after a round.</summary>
     /// <param name="results">The result for each address from <see cref="AddressesToProbe"/>.</param>
     /// <param name="listed">The addresses that DNS lists, host:port.</param>
-    /// <param name="error">Why DNS lists nobody; empty if it answered.</param>
-    /// <param name="nowMs">The monotonic time.</param>
+    /// <param name="error">Why the DNS lookup failed; empty if it succeeded.</param>
     public DiscoveryStep CompleteRound(IReadOnlyList<ProbeResult> results, IReadOnlyCollection<string> listed, string error, long nowMs)
     {
         lock (_gate)
@@ -158,14 +153,14 @@ public sealed class PeerDiscovery
 
         if (formed.Select(node => node.Cluster).Distinct().Count() > 1)
         {
-            return Wait($"nodes of different clusters answer: "
+            return Wait($"nodes of different clusters respond: "
                 + $"{string.Join(", ", formed.Select(node => $"{node.Name} ({node.PeerAddress}) of {node.Cluster}"))}. Remove those from DNS "
                 + $"that do not belong there");
         }
 
         if (_isFirm)
         {
-            // This node can join them only after its formation has ended, and DNS may no longer list them then.
+            // This node can join only after its bootstrap is aborted. Remember the members, because DNS may no longer list them then.
             foreach (PeerInfo member in formed.Where(member => member.PeerAddress.Length > 0))
             {
                 _known[member.Name] = new Candidate(member.PeerAddress, nowMs) { Node = member };
@@ -174,7 +169,7 @@ public sealed class PeerDiscovery
             return Release();
         }
 
-        // For good, because the cluster may add this node at any moment from now on.
+        // This is permanent, because the cluster may add this node at any moment from now on.
         _joins = true;
         _choice = null;
         return new DiscoveryStep(DiscoveryAction.Join, $"cluster {formed[0].Cluster} is formed; asking it to add this node", null,
@@ -190,12 +185,12 @@ public sealed class PeerDiscovery
 
         if (_joins)
         {
-            return Wait("this node asked a formed cluster to add it, but none of its members answers now");
+            return Wait("this node asked a formed cluster to add it, but none of its members responds now");
         }
 
         if (_expect == 0)
         {
-            return Wait($"no node of a formed cluster answers{(error.Length > 0 ? $" ({error})" : "")}; without --bootstrap-expect this node only joins");
+            return Wait($"no node of a formed cluster responds{(error.Length > 0 ? $" ({error})" : "")}; without --bootstrap-expect this node only joins");
         }
 
         if (DescribeConflict(others) is { } conflict)
@@ -214,8 +209,8 @@ public sealed class PeerDiscovery
         ProbeResult? silent = results.FirstOrDefault(result => result.Node is null or { Stage: NodeStage.Unknown });
         if (silent is not null)
         {
-            return Wait($"{DescribeFound("")}; {silent.Address} does not answer ({silent.Error.TrimEnd('.')}). Every node that DNS lists must answer "
-                + $"before a cluster is founded");
+            return Wait($"{DescribeFound("")}; {silent.Address} does not respond ({silent.Error.TrimEnd('.')}). Every node that DNS lists must respond "
+                + $"before a cluster is bootstrapped");
         }
 
         PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node) && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice)));
@@ -226,7 +221,7 @@ public sealed class PeerDiscovery
 
         if (choice.FindByName(_name) is null)
         {
-            return Wait($"waiting for {string.Join(", ", choice.Voters.Select(member => member.Name))} to found the cluster; this node will then join it");
+            return Wait($"waiting for {string.Join(", ", choice.Voters.Select(member => member.Name))} to bootstrap the cluster; this node will then join it");
         }
 
         _isFirm = true;
@@ -243,12 +238,12 @@ public sealed class PeerDiscovery
         return _isPinned || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
     }
 
-    /// <summary>The node is no longer firm. It keeps its choice for now, which may change only when the bootstrap has ended.</summary>
+    /// <summary>Ends the firm state. The choice stays until the bootstrap is aborted.</summary>
     private DiscoveryStep Release()
     {
         _isFirm = false;
         _dissentingRounds = 0;
-        return new DiscoveryStep(DiscoveryAction.Release, "a founder has a different list, or no longer answers; starting again", null);
+        return new DiscoveryStep(DiscoveryAction.Release, "an initial member has a different list, or no longer responds; starting again", null);
     }
 
     private string? DescribeConflict(PeerInfo[] others)
@@ -264,7 +259,7 @@ public sealed class PeerDiscovery
 
             if (node.Stage == NodeStage.Discovering && node.Expect > 0 && node.Expect != _expect)
             {
-                return $"{node.Name} ({node.PeerAddress}) expects {node.Expect} founders, but this node expects {_expect}: "
+                return $"{node.Name} ({node.PeerAddress}) expects {node.Expect} initial members, but this node expects {_expect}: "
                     + $"give all nodes the same --bootstrap-expect";
             }
         }
@@ -302,40 +297,39 @@ public sealed class PeerDiscovery
 
     private static DiscoveryStep Wait(string detail) => new(DiscoveryAction.Wait, detail, null);
 
-    /// <summary>A node that this one has met, or that has asked it.</summary>
+    /// <summary>A node that responded to a probe, or that sent one.</summary>
     private sealed class Candidate(string address, long heardMs)
     {
         public string Address { get; } = address;
 
         public long HeardMs { get; } = heardMs;
 
-        /// <summary>Its last response; null if it was never asked.</summary>
+        /// <summary>The node's last response; null if it was never probed.</summary>
         public PeerInfo? Node { get; init; }
 
-        /// <summary>Whether it could be an initial member, according to its response.</summary>
+        /// <summary>Whether the node could be an initial member, according to its response.</summary>
         public bool IsEligible => Node is { } node && IsCandidate(node);
 
-        /// <summary>Whether it was asked in the last round.</summary>
+        /// <summary>Whether the node was probed in the last round.</summary>
         public bool WasProbed { get; set; }
     }
 }
 
-/// <summary>The result for one address in a round.</summary>
-/// <param name="Address">The address, host:port.</param>
-/// <param name="Node">The node that answered, or null.</param>
-/// <param name="Error">Why nobody answered; otherwise empty.</param>
+/// <summary>The result of probing one peer address (host:port).</summary>
+/// <param name="Node">The node that responded, or null.</param>
+/// <param name="Error">Why the probe failed; empty if it succeeded.</param>
 public sealed record ProbeResult(string Address, PeerInfo? Node, string Error);
 
-/// <summary>The next step of a node that searches.</summary>
+/// <summary>What to do after a round of discovery.</summary>
 public enum DiscoveryAction
 {
     /// <summary>Start the next round.</summary>
     Wait,
 
-    /// <summary>Form the cluster of <see cref="DiscoveryStep.InitialMembers"/>, or continue doing so.</summary>
+    /// <summary>Bootstrap a cluster of <see cref="DiscoveryStep.InitialMembers"/>, or continue doing so.</summary>
     Bootstrap,
 
-    /// <summary>End the current formation. If it has reached the disk, call <see cref="PeerDiscovery.Pin"/>.</summary>
+    /// <summary>Abort the bootstrap. If its list is already durable, call <see cref="PeerDiscovery.Pin"/>.</summary>
     Release,
 
     /// <summary>Ask the cluster at <see cref="DiscoveryStep.Clients"/> to add this node.</summary>
@@ -343,8 +337,7 @@ public enum DiscoveryAction
 }
 
 /// <summary>The result of a round.</summary>
-/// <param name="Action">The next step.</param>
-/// <param name="Detail">The state of the search in one sentence.</param>
+/// <param name="Detail">The state of discovery in one sentence.</param>
 /// <param name="InitialMembers">Set for <see cref="DiscoveryAction.Bootstrap"/>.</param>
 /// <param name="Clients">Set for <see cref="DiscoveryAction.Join"/>: URLs of members.</param>
 public sealed record DiscoveryStep(DiscoveryAction Action, string Detail, Configuration? InitialMembers, ImmutableArray<string> Clients = default);

@@ -4,45 +4,45 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>How a node introduces itself to one that asks on its peer port.</summary>
+/// <summary>What a node reports about itself in response to a probe on its peer port.</summary>
 public sealed record PeerInfo
 {
-    /// <summary>Its name.</summary>
+    /// <summary>The node's unique name in the cluster.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Its stage.</summary>
+    /// <summary>How far the node is with bootstrapping or joining.</summary>
     public required NodeStage Stage { get; init; }
 
-    /// <summary>A random number for each start of its process.</summary>
+    /// <summary>A random number that changes each time the node starts.</summary>
     public required ulong Incarnation { get; init; }
 
-    /// <summary>Its cluster; none until it is formed.</summary>
+    /// <summary>The node's cluster; none until it is formed.</summary>
     public ClusterId Cluster { get; init; }
 
-    /// <summary>Its id in that cluster.</summary>
+    /// <summary>The node's id in that cluster.</summary>
     public NodeId Id { get; init; }
 
-    /// <summary>Its peer address as it gives it, host:port.</summary>
+    /// <summary>The advertised peer address, host:port.</summary>
     public string PeerAddress { get; init; } = "";
 
-    /// <summary>Its client URL as it gives it.</summary>
+    /// <summary>The advertised client URL.</summary>
     public string ClientAddress { get; init; } = "";
 
-    /// <summary>The number of its data directory if it is waiting to join; otherwise 0.</summary>
+    /// <summary>The instance id of the node's data directory if it is waiting to join; otherwise 0.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>How many initial members it is looking for; 0 if none.</summary>
+    /// <summary>The value of <c>--bootstrap-expect</c>; 0 if it is not set.</summary>
     public int Expect { get; init; }
 
-    /// <summary>Its choice: the list of initial members that it supports; null if it knows too few nodes.</summary>
+    /// <summary>The list of initial members that the node supports; null if it knows too few nodes.</summary>
     public Configuration? InitialMembers { get; init; }
 
-    /// <summary>True if it keeps <see cref="InitialMembers"/> until the others disagree.</summary>
+    /// <summary>True if the node keeps <see cref="InitialMembers"/> until the others disagree.</summary>
     public bool IsFirm { get; init; }
 
-    /// <summary>IP addresses of its machine in the family on which it does not listen. DNS may list them, but nobody answers there.</summary>
+    /// <summary>The machine's IP addresses in the family that the node does not listen on. DNS may list them, but probes there fail.</summary>
     public IReadOnlyList<string> UnservedAddresses { get; init; } = [];
 
-    /// <summary>True if its cluster has a learner for the node that asks: an operator has added that node, or a replacement for it.</summary>
+    /// <summary>True if the node's cluster has a learner for the sender of the probe: an operator has added or replaced that member.</summary>
     public bool ExpectsSender { get; init; }
 }

@@ -4,10 +4,10 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>How a node introduces itself in the response to a probe on its peer port.</summary>
+/// <summary>Converts between <see cref="PeerInfo"/> and the handshake response to a probe.</summary>
 public static class ProbeResponse
 {
-    /// <summary>Makes the response.</summary>
+    /// <summary>Builds the response in the negotiated protocol version.</summary>
     public static HandshakeResponse Create(PeerInfo self, uint version)
     {
         return new HandshakeResponse
@@ -29,7 +29,7 @@ public static class ProbeResponse
         };
     }
 
-    /// <summary>Reads a response.</summary>
+    /// <summary>Validates an untrusted response and returns the node that it describes.</summary>
     /// <exception cref="HandshakeException">It is a refusal, or malformed.</exception>
     public static PeerInfo Parse(HandshakeResponse response)
     {
@@ -48,7 +48,7 @@ public static class ProbeResponse
             && response.InitialMembers.Select(member => member.Name).Distinct(StringComparer.Ordinal).Count() == response.InitialMembers.Length;
         if (!isValid)
         {
-            throw new HandshakeException("the answer has no name, or something in it is too long or duplicated");
+            throw new HandshakeException("the response has no name, or something in it is too long or duplicated");
         }
 
         return new PeerInfo

@@ -4,7 +4,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Converts requests and responses about changes that only the leader can make, to and from protobuf.</summary>
+/// <summary>Converts admin requests and responses to and from their protobuf records.</summary>
 internal static class AdminCodec
 {
     /// <summary>Means that the receiver of the request does not lead.</summary>

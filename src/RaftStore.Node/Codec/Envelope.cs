@@ -4,8 +4,6 @@ namespace RaftStore.Node.Codec;
 
 /// <summary>The start of every frame's body.</summary>
 /// <param name="Cluster">The sender's cluster.</param>
-/// <param name="From">The sender.</param>
-/// <param name="To">The receiver.</param>
 /// <param name="Term">The sender's term, unless the message type says otherwise.</param>
 internal readonly record struct Envelope(ClusterId Cluster, NodeId From, NodeId To, long Term)
 {

@@ -7,7 +7,7 @@ namespace RaftStore.Node.Codec;
 /// <summary>Encodes and decodes forwarded commands and their results, many in a frame.</summary>
 internal static class ForwardCodec
 {
-    /// <summary>A frame is sent before it grows longer than this. A longer command or result gets its own frame.</summary>
+    /// <summary>The maximum size of a frame with several commands or results, in bytes. A larger one gets its own frame.</summary>
     public const int FrameBytes = 256 << 10;
 
     /// <summary>The longest command that fits into a batch, and so into the log.</summary>
@@ -23,7 +23,6 @@ internal static class ForwardCodec
     public static int BytesOf(in ForwardedResult result)
         => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
-    /// <summary>Encodes commands.</summary>
     public static PeerFrame Encode(Envelope envelope, ReadOnlySpan<ForwardedCommand> commands)
     {
         int length = 0;
@@ -45,7 +44,6 @@ internal static class ForwardCodec
         return writer.Finish();
     }
 
-    /// <summary>Encodes a request.</summary>
     public static PeerFrame Encode(Envelope envelope, ForwardQuery query)
     {
         FrameWriter writer = new(FrameKind.ForwardQuery, envelope, sizeof(uint) + (query.Ids.Count * sizeof(ulong)));

@@ -9,10 +9,9 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Turns a frame into a message, or says what is wrong with it. All checks happen here, so that every decoded message is well-formed, comes
-/// from the peer that it names, and is meant for this node. Nothing is allocated before its length is checked, and no input makes it throw.</summary>
+/// <summary>Decodes and validates frames. Every message that it returns is well-formed, comes from the peer that it names, and is addressed to this node.
+/// Lengths are checked before anything is allocated, and no input makes it throw.</summary>
 /// <param name="cluster">This node's cluster; frames from others are refused.</param>
-/// <param name="self">This node.</param>
 /// <param name="group">This replica's group.</param>
 internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group = default)
 {
@@ -22,7 +21,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
     private const int MinBatchBytes = EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes;
 
     /// <summary>Decodes one frame. The message keeps the frame's memory.</summary>
-    /// <returns>What is wrong, or null.</returns>
+    /// <returns>The error, or null if the frame is valid.</returns>
     public string? TryDecode(NodeId peer, PeerChannel channel, ReadOnlyMemory<byte> frame, out Message? message)
     {
         message = null;

@@ -8,8 +8,7 @@ namespace RaftStore.Node.Codec;
 /// returns zeros, and the decoder refuses the frame at its end.</summary>
 internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 {
-    /// <summary>The largest index, term, time or offset accepted. It is half of what fits, so that later code can add two of them
-    /// without an overflow.</summary>
+    /// <summary>The largest index, term, time or offset accepted. Two such numbers can be added without an overflow.</summary>
     public const long MaxNumber = 1L << 62;
 
     private readonly ReadOnlyMemory<byte> _message = message;

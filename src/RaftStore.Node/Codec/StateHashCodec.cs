@@ -9,7 +9,6 @@ internal static class StateHashCodec
 {
     private const int MessageBytes = 29;
 
-    /// <summary>Encodes a report.</summary>
     public static PeerFrame Encode(Envelope envelope, StateHashReport report)
     {
         UInt128 hash = UInt128.Parse(report.State.Hash, NumberStyles.HexNumber, CultureInfo.InvariantCulture);

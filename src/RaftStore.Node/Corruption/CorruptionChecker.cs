@@ -9,12 +9,12 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Continuously compares this node's state with the others', using the hashes at equal applied indexes. A node that finds itself wrong goes into
-/// quarantine. Event loop only.</summary>
+/// <summary>Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. A node that finds its own state corrupt goes
+/// into quarantine. Event loop only.</summary>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
-    /// <summary>How often each member reports its hash, even without news, so that lost messages, new connections and an idle cluster need no special
-    /// care. This costs a few dozen bytes per second and member.</summary>
+    /// <summary>How often each member reports its hash, even if it has not changed. This covers lost messages, new connections and idle clusters, for a few
+    /// dozen bytes per second and member.</summary>
     private const int ReportMs = 1000;
 
     /// <summary>How many of the newest indexes to remember: twice as many as a node records, because other members may be ahead of this one.</summary>
@@ -146,7 +146,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private void Send(NodeId to, StateHash state, bool wantsResponse)
         => context.Outbox.Send(new StateHashReport(context.Self, to, context.Core.Term, state, StateHash.Format, wantsResponse));
 
-    /// <summary>If a member differs, asks all members about that index, to find out which one is wrong.</summary>
+    /// <summary>If a member's hash differs, requests every member's hash at that index, to find out which state is corrupt.</summary>
     private void CheckForDispute(long index, HashVotes votes)
     {
         if (!votes.IsDisputed)
@@ -183,7 +183,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
-        // Members that are wrong will find out by themselves. Until then they may report the same hash again, which is not a new dispute.
+        // Corrupt members detect that by themselves. Until then they may report the same hash again, which is not a new dispute.
         if (isOver)
         {
             _votes.Remove(index);

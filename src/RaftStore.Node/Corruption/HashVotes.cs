@@ -16,11 +16,10 @@ internal sealed class HashVotes
     /// <summary>True if another member's hash differs from this node's.</summary>
     public bool IsDisputed => Own is { } own && _hashes.Values.Any(hash => hash != own);
 
-    /// <summary>Decides who is wrong. A majority of the members is right. If none agrees by the time limit, a majority of the responses is right, provided that
-    /// there are three or more. Otherwise every member that differs from another one stops.</summary>
-    /// <param name="members">The number of members.</param>
-    /// <param name="isOver">True if the time for responses is over.</param>
-    /// <param name="verdict">Why this node is wrong; null if it is right.</param>
+    /// <summary>Decides whether this node's state is corrupt. The hash of a majority of the members wins. After the timeout, a majority of three or more
+    /// responses is enough. Without a majority, every member that differs from another is quarantined.</summary>
+    /// <param name="isOver">True if the timeout for responses has passed.</param>
+    /// <param name="verdict">Why this node's state is corrupt; null if it is not.</param>
     /// <returns>False if it is too early to decide.</returns>
     public bool TryDecide(long index, int members, bool isOver, out DivergenceReport? verdict)
     {

@@ -9,17 +9,16 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Keeps the mark of a quarantine on disk, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
+/// <summary>Persists the quarantine mark, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
 /// <remarks>
-/// Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that entry or a later one can then replace the state, and the
-/// entries that were held back follow. The log, term and vote are never touched, so this node keeps acknowledging and voting. The leader's response is a
-/// snapshot, sent in many messages over a long time. Therefore the request is not one of <see cref="PeerRpc"/>, which expect one response by a deadline. It is
-/// repeated if the leader changes or no chunk arrives for a while. The mark is removed last, once the leader's snapshot is durable and in use. A crash at any
-/// point leaves either the mark or a repaired state.
+/// Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that entry or a later one replaces the state, and applying
+/// resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The request does not use <see cref="PeerRpc"/>, because its
+/// response is a snapshot of many chunks. It is repeated if the leader changes or no chunk arrives for a while. The mark is removed last, once the leader's
+/// snapshot is durable and loaded. A crash at any point leaves either the mark or a repaired state.
 /// </remarks>
 internal sealed class StateRepair : LoopComponent
 {
-    /// <summary>If no chunk arrives for this long, the leader is asked again: a message may be lost, or its disk full.</summary>
+    /// <summary>If no chunk arrives for this long, the request is repeated: it may have been lost, or the leader's disk may have been full.</summary>
     private const long RequestRetryMs = 5000;
 
     /// <summary>If no chunk arrives for this long, the entries held back are applied, and a later snapshot is requested.</summary>
@@ -63,7 +62,6 @@ internal sealed class StateRepair : LoopComponent
         }
     }
 
-    /// <summary>The progress of the repair.</summary>
     public RepairStatus Status => _status;
 
     private bool IsFetching => _status.Stage is RepairStage.Waiting or RepairStage.Receiving;
@@ -205,7 +203,6 @@ internal sealed class StateRepair : LoopComponent
         return true;
     }
 
-    /// <summary>Handles the progress of the snapshot being received.</summary>
     private void Handle(ReceiveProgress progress)
     {
         if (IsFetching && _status.Index == progress.LastIncluded.Index)
@@ -229,7 +226,6 @@ internal sealed class StateRepair : LoopComponent
         _status = new RepairStatus(RepairStage.Loading, index, received.Metadata.LengthBytes, received.Metadata.LengthBytes);
     }
 
-    /// <summary>Handles a loaded snapshot, which has replaced the state.</summary>
     private void Handle(SnapshotLoaded _)
     {
         if (_status.Stage != RepairStage.Loading)

@@ -6,11 +6,11 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Node.Handshakes;
 
 /// <summary>This node's identity in handshakes.</summary>
-/// <param name="Cluster">None while it is forming.</param>
-/// <param name="Id">None while it is forming.</param>
-/// <param name="Name">Its name.</param>
-/// <param name="ClientAddress">Its client URL.</param>
-/// <param name="PeerAddress">Its peer address, host:port.</param>
+/// <param name="Cluster">None until the cluster is formed.</param>
+/// <param name="Id">None until the cluster is formed.</param>
+/// <param name="Name">The node's unique name in the cluster.</param>
+/// <param name="ClientAddress">The advertised client URL.</param>
+/// <param name="PeerAddress">The advertised peer address, host:port.</param>
 public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, string ClientAddress, string PeerAddress);
 
 /// <summary>Decides whether to accept a handshake. It does no I/O.</summary>
@@ -29,10 +29,10 @@ public static class HandshakeRules
     /// <summary>The longest client address, in characters.</summary>
     public const int MaxClientAddressLength = 1024;
 
-    /// <summary>The longest reason of a refusal that is shown, in characters, because a stranger may have written it.</summary>
+    /// <summary>The longest refusal reason that is shown, in characters. The text comes from an untrusted peer.</summary>
     public const int MaxReasonLength = 1024;
 
-    /// <summary>The handshake request for a member, on one of its channels.</summary>
+    /// <summary>Creates the request that opens a channel to a member.</summary>
     public static HandshakeRequest CreateRequest(PeerIdentity self, Member target, PeerChannel channel) => new()
     {
         MinVersion = MinVersion,
@@ -47,7 +47,7 @@ public static class HandshakeRules
         PeerAddress = self.PeerAddress,
     };
 
-    /// <summary>The handshake request from one initial member to another.</summary>
+    /// <summary>Creates the request that opens the bootstrap channel to another initial member.</summary>
     public static HandshakeRequest CreateBootstrapRequest(PeerIdentity self, string targetName) => new()
     {
         MinVersion = MinVersion,
@@ -59,7 +59,7 @@ public static class HandshakeRules
         PeerAddress = self.PeerAddress,
     };
 
-    /// <summary>The handshake request that asks who is there.</summary>
+    /// <summary>Creates a probe: a request for the acceptor's name, stage and cluster.</summary>
     public static HandshakeRequest CreateProbe(PeerIdentity sender) => new()
     {
         MinVersion = MinVersion,
@@ -70,11 +70,9 @@ public static class HandshakeRules
         PeerAddress = sender.PeerAddress,
     };
 
-    /// <summary>Answers a handshake request. For a probe, it only decides whether to respond; <see cref="ProbeResponse.Create"/> makes that response.</summary>
-    /// <param name="request">The handshake request from the other side.</param>
-    /// <param name="self">This node.</param>
+    /// <summary>Accepts or refuses a handshake request. For an accepted probe, <see cref="Bootstrap.ProbeResponse.Create"/> builds the full response.</summary>
     /// <param name="members">The members as of the last applied entry; null while the cluster is forming.</param>
-    /// <param name="canBootstrap">Whether this node has a list of initial members with which to answer another initial member.</param>
+    /// <param name="canBootstrap">False if this node has no list of initial members yet, and so refuses the bootstrap channel.</param>
     public static HandshakeResponse Respond(HandshakeRequest request, PeerIdentity self, Configuration? members, bool canBootstrap = true)
     {
         bool isMalformed = request.SenderName.Length is 0 or > MaxNameLength || request.TargetName.Length > MaxNameLength
@@ -82,7 +80,7 @@ public static class HandshakeRules
             || request.ClientAddress.Length > MaxClientAddressLength || request.PeerAddress.Length > MaxClientAddressLength || request.MinVersion > request.MaxVersion;
         if (isMalformed)
         {
-            return Refuse(self, HandshakeRefusal.Malformed, "the hello has no name, or one that is too long");
+            return Refuse(self, HandshakeRefusal.Malformed, "the handshake request has no name, or one that is too long");
         }
 
         if (request.MaxVersion < MinVersion || request.MinVersion > MaxVersion)
@@ -104,7 +102,7 @@ public static class HandshakeRules
 
         if (request.Channel == HandshakeChannel.Bootstrap)
         {
-            return canBootstrap ? Accept(request, self) : Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has no founders yet");
+            return canBootstrap ? Accept(request, self) : Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has no initial members yet");
         }
 
         if (members is null)
@@ -130,16 +128,16 @@ public static class HandshakeRules
         if (!isExpected)
         {
             throw new HandshakeException(
-                $"{response.Name} (id {response.NodeId} in cluster {new ClusterId(response.ClusterId)}) answered instead of {request.TargetName}");
+                $"{response.Name} (id {response.NodeId} in cluster {new ClusterId(response.ClusterId)}) responded instead of {request.TargetName}");
         }
 
         if (response.Version < request.MinVersion || response.Version > request.MaxVersion || response.ClientAddress.Length > MaxClientAddressLength)
         {
-            throw new HandshakeException($"{response.Name} answered with version {response.Version} of the peer protocol, which was not offered");
+            throw new HandshakeException($"{response.Name} responded with version {response.Version} of the peer protocol, which was not offered");
         }
     }
 
-    /// <summary>The channel in a member's handshake request.</summary>
+    /// <summary>Maps the channel of a member's handshake request to the transport's channel.</summary>
     public static PeerChannel ToChannel(HandshakeChannel channel) => channel switch
     {
         HandshakeChannel.Control => PeerChannel.Control,
@@ -148,7 +146,7 @@ public static class HandshakeRules
         _ => throw new ArgumentOutOfRangeException(nameof(channel), channel, "Not a member's channel."),
     };
 
-    /// <summary>The response to a node with a certificate that is on no member list.</summary>
+    /// <summary>Refuses a node that has a valid certificate but is on no member list.</summary>
     public static HandshakeResponse RefuseUnlisted(HandshakeRequest request, PeerIdentity self) => Refuse(self, HandshakeRefusal.Sender,
         $"neither {self.Name} nor any member that it reaches lists {request.SenderName}. If that node really joined while {self.Name} was away, start one of "
         + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate");
@@ -171,7 +169,7 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Removed, $"{request.SenderName} (id {senderId}) was removed from cluster {self.Cluster}");
         }
 
-        // An unknown sender that has the right cluster id and knows this node may have been added by entries that this node does not have yet.
+        // An unknown sender with the right cluster id may have been added by entries that this node does not have yet.
         Member? sender = members.Find(senderId);
         if (senderId.IsNone || senderId == self.Id || (sender is not null && !string.Equals(sender.Name, request.SenderName, StringComparison.Ordinal)))
         {
@@ -192,7 +190,7 @@ public static class HandshakeRules
         ClientAddress = self.ClientAddress,
     };
 
-    /// <summary>A refusal reveals only this node's name, because anybody may have asked.</summary>
+    /// <summary>A refusal reveals only this node's name, because the sender is not trusted.</summary>
     private static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason) => new() { Refusal = refusal, Reason = reason, Name = self.Name };
 
     private static HandshakeChannel ToHandshakeChannel(PeerChannel channel) => channel switch
@@ -206,8 +204,7 @@ public static class HandshakeRules
 
 /// <summary>The other side of a connection is not the expected node, or does not follow the protocol. The connection is closed; there are no other
 /// consequences.</summary>
-/// <param name="message">What is wrong.</param>
-/// <param name="refusal">If the other side refused: why.</param>
+/// <param name="refusal">The reason, if the other side refused.</param>
 public sealed class HandshakeException(string message, HandshakeRefusal refusal = HandshakeRefusal.None) : Exception(message)
 {
     /// <summary>Why the other side refused; none if this side did.</summary>

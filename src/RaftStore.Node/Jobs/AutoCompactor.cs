@@ -4,14 +4,15 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Makes old history expire even if nobody writes. Only entries drop history or advance the cluster time, so that all nodes do the same. If no entries
-/// come, the leader appends empty ones for as long as history is due to expire. Event loop only.</summary>
+/// <summary>Compacts expired history while the cluster is idle. Only log entries drop history or advance the cluster time, so that all nodes agree. If there
+/// are no writes, the leader appends empty entries for as long as history is due to expire. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>Pause between two entries that only drop history. One entry makes up for at most 32 ms, so a longer pause would drop less.</summary>
+    /// <summary>The interval between entries that only drop history. One entry does the work of at most 32 ms, so a longer interval would compact more
+    /// slowly.</summary>
     private const int DropIntervalMs = 32;
 
-    /// <summary>Shortest pause between two entries that only advance the time. History may be kept a second longer than necessary.</summary>
+    /// <summary>The minimum interval between entries that only advance the time. History may be kept a second longer than necessary.</summary>
     private const int TimeIntervalMs = 1000;
 
     private long _seenIndex = -1;

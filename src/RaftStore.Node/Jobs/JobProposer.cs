@@ -6,8 +6,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Proposes the commands of one background job on the leader. There is one at a time: while it is in progress, the job does not see its effect yet,
-/// and would propose the same again. Event loop only.</summary>
+/// <summary>Proposes the commands of one background job on the leader. Only one command is pending at a time; otherwise the job would propose it again before
+/// it sees the effect. Event loop only.</summary>
 internal sealed class JobProposer(LoopContext context, LogState log, Applier applier)
 {
     private readonly ReadOnlyMemory<byte>[] _command = new ReadOnlyMemory<byte>[1];
@@ -18,8 +18,8 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     public bool IsFree => context.IsLeader && applier.Store is not null && applier.Last.Term == context.Core.Term
         && (_last.Term != context.Core.Term || _last.Index <= applier.Last.Index);
 
-    /// <summary>Proposes a command, if the job <see cref="IsFree"/> and there is room for it. Call it again in a later iteration if not.</summary>
-    /// <returns>True if it is in this leader's log. It may still be lost if another node takes over; that leader's job then sees that it is missing.</returns>
+    /// <summary>Proposes a command if the job <see cref="IsFree"/> and disk and memory allow it. Otherwise the job must retry in a later iteration.</summary>
+    /// <returns>True if the command was appended. It may still be lost in a leader change; the job on the new leader then proposes it again.</returns>
     public bool TryPropose<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
@@ -33,7 +33,7 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     }
 
     /// <summary>Proposes an entry without a command, which only advances the cluster time and drops history.</summary>
-    /// <param name="freesSpace">True if the store gets smaller by it, so that it may use a part of the log's reserve.</param>
+    /// <param name="freesSpace">True if the entry shrinks the store, so that it may use part of the log's reserve.</param>
     public bool TryProposeEmpty(bool freesSpace) => IsFree && TryPropose(default, freesSpace);
 
     private bool TryPropose(ReadOnlyMemory<byte> command, bool freesSpace)

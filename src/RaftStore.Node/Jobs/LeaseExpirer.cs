@@ -4,18 +4,19 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Ends leases in time, and forgets old results of writes with an idempotency key. Only an entry can do that, so that all nodes agree, and only the
-/// leader proposes it. Event loop only.</summary>
+/// <summary>Proposes the entries that expire leases and old idempotency results. Expiry goes through the log, so that all nodes agree. Event loop
+/// only.</summary>
 internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>While there are leases, an entry advances the cluster time at least this often, so that every node can say how long a lease still
-    /// lives.</summary>
+    /// <summary>While there are leases, an entry advances the cluster time at least this often, so that every node can report a lease's remaining
+    /// TTL.</summary>
     private const int TimeIntervalMs = 1000;
 
-    /// <summary>Leases and keys that one entry ends at first. If thousands are due at once, other writes pass between small entries.</summary>
+    /// <summary>The minimum number of leases and keys that one entry may expire. Small entries let other writes through when thousands are due at
+    /// once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>An entry does one more for each such time that the first lease is overdue, so that expiry keeps up with any rate of new leases.</summary>
+    /// <summary>The limit grows by one for each such interval that the oldest lease is overdue, so that expiry keeps up with any rate of new leases.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;

@@ -10,7 +10,7 @@ namespace RaftStore.Node.Jobs;
 /// <remarks>All must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
 internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
-    /// <summary>The pause between two rounds. It is short, because a new cluster also starts at version 1.</summary>
+    /// <summary>The interval between rounds. It is short, because a new cluster also starts at version 1.</summary>
     private const int IntervalMs = 100;
 
     private readonly Dictionary<NodeId, RulesVersion> _supported = [];

@@ -3,15 +3,15 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>All inputs waiting for the event loop, in order of arrival. Any thread adds; the event loop takes everything at once by swapping two arrays under a
-/// short lock. Callers are limited by number and bytes, frames by bytes. All other inputs report on work that is itself limited.</summary>
+/// <summary>The event loop's input queue. Any thread adds; the loop takes everything at once by swapping two arrays under a short lock. Requests are limited by
+/// count and bytes, frames by bytes. Other inputs are completions of work that is itself limited.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
     /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, which the protocol handles like any
     /// loss.</summary>
     public const long MaxFrameBytes = 64L << 20;
 
-    /// <summary>Maximum number of requests about the cluster that may wait.</summary>
+    /// <summary>The maximum number of queued status, admin and capture requests.</summary>
     public const int MaxControlRequests = 256;
 
     // A plain object rather than a Lock: the event loop waits on it.
@@ -29,7 +29,7 @@ internal sealed class InputQueue(NodeOptions options)
     private bool _isLoopWaiting;
     private bool _readsWakeLoop = true;
 
-    /// <summary>True once it accepts no more requests of clients.</summary>
+    /// <summary>True once the queue refuses new reads and writes.</summary>
     public bool IsClosed => Volatile.Read(ref _isClosed);
 
     /// <summary>Unfinished requests from callers on this node and others.</summary>
@@ -44,7 +44,6 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>The current load.</summary>
     public InputLoad Load
     {
         get
@@ -86,7 +85,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds writes from another member, which arrived in a frame of that length. If they must be refused, the event loop sends the refusal.</summary>
+    /// <summary>Adds forwarded writes. If they exceed a limit, they are queued with the reason, and the event loop sends the refusal.</summary>
     /// <returns>False if they were dropped because too many bytes are waiting.</returns>
     public bool TryAdd(ForwardRequest request, int frameBytes)
     {
@@ -120,7 +119,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds an input whose number is limited by the work it reports on.</summary>
+    /// <summary>Adds a completion or notification. These are never refused.</summary>
     public void AddEvent(object input)
     {
         lock (_gate)
@@ -129,7 +128,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds a request, unless too many are waiting or the node has stopped.</summary>
+    /// <summary>Adds a control request, unless too many are queued or the node has stopped.</summary>
     public bool TryAdd(DescribeClusterInput input) => TryAddControlRequest(input);
 
     /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
@@ -165,7 +164,7 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
-    /// <param name="forReads">False if new reads need not end this wait, because they would have to wait for something else anyway.</param>
+    /// <param name="forReads">False if new reads should not wake the loop, because they must wait for a pending ReadIndex anyway.</param>
     /// <returns>True if there is input.</returns>
     public bool Wait(int timeoutMs, bool forReads = true)
     {
@@ -192,7 +191,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Refuses new callers, and ends every wait, now and in future.</summary>
+    /// <summary>Refuses new requests, and makes current and future waits return at once.</summary>
     public void Stop()
     {
         lock (_gate)
@@ -256,5 +255,5 @@ internal sealed class InputQueue(NodeOptions options)
 /// <param name="Waiters">Callers with unfinished requests.</param>
 /// <param name="HeldBytes">Bytes of their commands.</param>
 /// <param name="FrameBytes">Bytes of waiting frames.</param>
-/// <param name="ControlRequests">Waiting requests.</param>
+/// <param name="ControlRequests">Queued status, admin and capture requests.</param>
 internal readonly record struct InputLoad(int Waiters, long HeldBytes, long FrameBytes, int ControlRequests);

@@ -3,13 +3,12 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Maps each type of input to the parts of the event loop that handle it, with one lookup per input. Event loop only.</summary>
+/// <summary>Routes each input to the components that registered for its type, with one lookup per input. Event loop only.</summary>
 internal sealed class InputRouter(RaftNode core)
 {
     private readonly Dictionary<Type, Action<object>> _handlers = [];
 
-    /// <summary>Sends inputs of exactly this type to <paramref name="handler"/>. If several parts want the same type, they get it in the order of the
-    /// list.</summary>
+    /// <summary>Registers a handler for inputs of exactly this type. Several handlers for one type run in the order of registration.</summary>
     public void Add<T>(Action<T> handler)
         where T : class
     {
@@ -17,7 +16,7 @@ internal sealed class InputRouter(RaftNode core)
         _handlers[typeof(T)] = _handlers.TryGetValue(typeof(T), out Action<object>? earlier) ? earlier + untyped : untyped;
     }
 
-    /// <summary>Passes an input to its parts. Messages that no part has asked for go to the core.</summary>
+    /// <summary>Passes an input to its handlers. Messages without a handler go to the Raft core.</summary>
     public void Dispatch(object input)
     {
         if (_handlers.TryGetValue(input.GetType(), out Action<object>? handler))
@@ -30,7 +29,7 @@ internal sealed class InputRouter(RaftNode core)
         }
         else
         {
-            throw new NotSupportedException($"No part of the pump takes {input.GetType().Name}.");
+            throw new NotSupportedException($"No loop component handles {input.GetType().Name}.");
         }
     }
 }

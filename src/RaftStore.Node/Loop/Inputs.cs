@@ -16,11 +16,11 @@ internal sealed record PeerChange(NodeId Peer, PeerChannel Channel, bool IsConne
 /// <summary>The process is short of memory, or no longer is.</summary>
 internal sealed record MemoryReport(bool IsLow);
 
-/// <summary>A caller wants the current state, to write it somewhere.</summary>
+/// <summary>A local request for the current state, for a backup.</summary>
 internal sealed record CaptureInput(TaskCompletionSource<CapturedState?> Completion);
 
-/// <summary>A caller asks about the cluster.</summary>
+/// <summary>A local request for the status of all members.</summary>
 internal sealed record DescribeClusterInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
 
-/// <summary>A caller wants to change something about the cluster.</summary>
+/// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);

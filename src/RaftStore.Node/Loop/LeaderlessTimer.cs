@@ -2,14 +2,14 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Measures how long there has been no leader. Requests wait while an election is in progress. But after the shortest and the longest election timeout
-/// together, this node can probably not reach a majority, and callers are told at once to ask another node. Event loop only.</summary>
+/// <summary>Measures how long there has been no leader. Requests wait during an election. After the minimum plus the maximum election timeout, this node
+/// probably cannot reach a majority, so requests fail at once and clients can try another node. Event loop only.</summary>
 internal sealed class LeaderlessTimer(LoopContext context) : LoopComponent
 {
     private readonly long _timeoutMs = (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;
     private long _sinceMs = context.NowMs;
 
-    /// <summary>True if there is no point in waiting any longer for an election.</summary>
+    /// <summary>True if there has been no leader for longer than an election should take.</summary>
     public bool HasExpired => context.Core.Leader.IsNone && context.NowMs - _sinceMs >= _timeoutMs;
 
     /// <summary>The waiters of a list that must be refused now.</summary>

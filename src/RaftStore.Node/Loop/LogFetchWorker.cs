@@ -47,7 +47,7 @@ public sealed class LogFetchWorker
         }
     }
 
-    /// <summary>Ends every wait, now and in future.</summary>
+    /// <summary>Makes current and future waits return at once.</summary>
     public void Stop()
     {
         lock (_gate)
@@ -78,7 +78,7 @@ public sealed class LogFetchWorker
         }
         catch (DataDirectoryException damage)
         {
-            // Everything in it is applied, so a snapshot of the state can replace the damaged part.
+            // The damaged entries are already applied, so a snapshot can replace them.
             _inputs.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
             _inputs.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }

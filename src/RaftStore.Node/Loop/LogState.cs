@@ -13,7 +13,7 @@ internal sealed class LogState
     /// <summary>A record's header and padding, plus the batch's own header.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>Limits the space that one large value can demand if it does not fit, so that it does not block many small ones for too long.</summary>
+    /// <summary>Caps the shortfall that one large value can cause, so that it does not block many small writes for long.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
     /// <summary>A snapshot is due once the log has room for only this many more segments. Writes need them while the snapshot is written.</summary>
@@ -46,7 +46,7 @@ internal sealed class LogState
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
     public DiskShortage? Shortage { get; private set; }
 
-    /// <summary>True if the disk is nearly full: soon the log may no longer grow, because the next snapshot needs the room.</summary>
+    /// <summary>True if the disk is nearly full: soon the log must stop growing, because the next snapshot needs the space.</summary>
     public bool IsDiskFilling { get; private set; }
 
     /// <summary>True if the disk is nearly full and a snapshot would free part of the log.</summary>
@@ -61,12 +61,12 @@ internal sealed class LogState
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
-    /// <summary>True while the log's thread is making space, so that entries that do not fit can wait for it.</summary>
+    /// <summary>True while the log's thread is preallocating space. Entries that do not fit can wait for it.</summary>
     public bool IsPreallocating { get; private set; }
 
-    /// <summary>True if this many bytes fit next to the pending requests without touching the reserve. If they do not fit although there is space,
-    /// they wait until the disk has answered.</summary>
-    /// <param name="bytes">Maximum log space that they may take.</param>
+    /// <summary>True if this many bytes fit beside the pending writes without using the reserve. If not, they may fit once the pending writes
+    /// complete.</summary>
+    /// <param name="bytes">An upper bound of the log space needed.</param>
     /// <param name="freesSpace">True for commands that let the store shrink; they may use half of the reserve.</param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
@@ -138,13 +138,13 @@ internal sealed class LogState
         }
     }
 
-    /// <summary>Checks whether there is space again. A node that refuses every write hears nothing from its log, so it has to ask.</summary>
+    /// <summary>Polls the free space. A node that refuses every write gets no log completions that would report it.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
     /// <summary>How many bytes of the log a snapshot of the present state would free at least. Only whole segments are deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
-    /// <summary>Leaves this many bytes free for snapshots. If they are nearly all that is left, the log also gives back what it can do without.</summary>
+    /// <summary>Keeps this many bytes free for snapshots. If little more is left, the log also releases its spare space.</summary>
     public void LeaveFree(long neededBytes)
     {
         long freeBytes = _writer.FreeBytes;
@@ -157,8 +157,8 @@ internal sealed class LogState
     /// <summary>Entries after this one can be read from disk.</summary>
     public long BaseIndex => _writer.Reader.Base.Index;
 
-    /// <summary>Deletes the part of the log that was kept for followers up to <paramref name="neededAfter"/> and that a snapshot up to <paramref name="index"/>
-    /// covers.</summary>
+    /// <summary>Deletes log segments that were retained for followers, as far as the snapshot at <paramref name="index"/> covers them. Entries after
+    /// <paramref name="neededAfter"/> stay.</summary>
     public void Release(long index, long neededAfter) => _writer.RequestPurge(index, neededAfter);
 
     /// <summary>Purges the log after a durable snapshot up to <paramref name="index"/>. Followers that are behind still need the entries after

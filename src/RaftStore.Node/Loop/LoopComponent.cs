@@ -2,11 +2,11 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>One job of the event loop, with its own file and a row in <see cref="LoopComponents"/>. It overrides the methods that it needs. An iteration calls
-/// them in the order below, each on every part before the next. Event loop only.</summary>
+/// <summary>One responsibility of the event loop, listed in <see cref="Runtime.LoopComponents"/>. A component overrides the methods that it needs. An iteration
+/// calls them in the order below, each on every component before the next. Event loop only.</summary>
 internal abstract class LoopComponent
 {
-    /// <summary>Registers the inputs that this part handles. Called once.</summary>
+    /// <summary>Registers the component's input handlers. Called once.</summary>
     public virtual void Register(InputRouter inputs)
     {
     }
@@ -16,7 +16,7 @@ internal abstract class LoopComponent
     {
     }
 
-    /// <summary>Called after all inputs of the iteration. The part may propose or ask the core for something, which is then carried out in the same
+    /// <summary>Called after the inputs are handled. The component may submit proposals or requests to the core; their output is processed in the same
     /// iteration.</summary>
     public virtual void Submit()
     {
@@ -27,13 +27,12 @@ internal abstract class LoopComponent
     {
     }
 
-    /// <summary>Called at the end of the iteration. Callers answered through <see cref="LoopContext.Respond"/> continue after the node's status is
-    /// updated.</summary>
+    /// <summary>Called at the end of the iteration, before the status is published and callers resume.</summary>
     public virtual void EndIteration()
     {
     }
 
-    /// <summary>Called when the node stops: answer everyone who is waiting.</summary>
+    /// <summary>Called when the node stops. The component must complete all its pending requests.</summary>
     public virtual void Stop()
     {
     }

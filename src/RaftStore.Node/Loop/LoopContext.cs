@@ -55,7 +55,6 @@ internal sealed class LoopContext
     /// <summary>True while the process is short of memory. A leader then accepts no command that needs more.</summary>
     public bool IsLowOnMemory { get; set; }
 
-    /// <summary>This node.</summary>
     public NodeId Self => Options.Raft.Id;
 
     /// <summary>The time of this iteration, in monotonic milliseconds.</summary>
@@ -86,13 +85,12 @@ internal sealed class LoopContext
         write.HeldBytes = 0;
     }
 
-    /// <summary>Releases this many bytes.</summary>
     public void ReleaseBytes(long bytes) => _releasedBytes += bytes;
 
-    /// <summary>Answers a caller at the end of the iteration, when the node's status is up to date. It allocates, so use it only for rare requests.</summary>
+    /// <summary>Completes a request at the end of the iteration, after the status is published. It allocates, so use it only for rare requests.</summary>
     public void Respond<T>(TaskCompletionSource<T> caller, T response) => _responses.Add(() => caller.TrySetResult(response));
 
-    /// <summary>Ends the iteration: callers continue, and the input queue has room again.</summary>
+    /// <summary>Releases input queue capacity and resumes the callers whose requests have completed.</summary>
     public void EndIteration()
     {
         if (_releasedWaiters > 0 || _releasedBytes > 0)

@@ -10,7 +10,7 @@ namespace RaftStore.Node.Loop;
 internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Counters counters)
 {
     /// <summary>Sends a message.</summary>
-    /// <returns>False if it certainly did not leave.</returns>
+    /// <returns>False if the message was certainly not sent.</returns>
     public bool Send(Message message)
     {
         PeerFrame frame = MessageEncoder.Encode(cluster, message, out PeerChannel channel, group);
@@ -18,7 +18,7 @@ internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport tr
     }
 
     /// <summary>Sends a frame.</summary>
-    /// <returns>False if it certainly did not leave.</returns>
+    /// <returns>False if the frame was certainly not sent.</returns>
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
     {
         if (transport.Send(to, channel, frame))

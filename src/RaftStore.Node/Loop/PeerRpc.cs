@@ -4,28 +4,25 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Sends requests to other members and waits for the responses, and remembers this node's own responses for a while. Meant for rare requests: each
-/// request has its own task. Forwarded writes travel in batches (<see cref="Forwarder"/>), and a state as a snapshot (<see cref="Corruption.StateRepair"/>).
-/// Event loop only.</summary>
+/// <summary>Request-response calls between members, with deadlines and deduplication. It allocates per request, so it is meant for rare ones: forwarded writes
+/// and snapshots have their own protocols. Event loop only.</summary>
 internal sealed class PeerRpc(LoopContext context) : LoopComponent
 {
     /// <summary>Maximum number of pending requests. They come from callers, and the input queue admits no more than this
     /// (<see cref="InputQueue.MaxControlRequests"/>).</summary>
     public const int MaxPending = InputQueue.MaxControlRequests;
 
-    /// <summary>Maximum number of responses to remember. Only operators' requests must not be carried out twice, and few of them come while a frame is on its
-    /// way.</summary>
+    /// <summary>How many responses are cached for duplicate requests. Only admin requests need this, and they are rare.</summary>
     private const int MaxResponses = 64;
 
     private readonly List<Call> _pending = [];
     private readonly List<PeerRpcRequest> _accepted = [];
     private readonly Queue<PeerRpcResponse> _responses = new(MaxResponses);
 
-    /// <summary>The number of pending requests.</summary>
     public int Count => _pending.Count;
 
-    /// <summary>Asks a member, then calls <paramref name="callback"/> once: with the response, or with null at the deadline or when the node stops.</summary>
-    /// <returns>False if the request certainly did not leave; <paramref name="callback"/> is not called then.</returns>
+    /// <summary>Sends a request, then calls <paramref name="callback"/> once: with the response, or with null at the deadline or when the node stops.</summary>
+    /// <returns>False if the request was certainly not sent. The callback is not called then.</returns>
     public bool TrySend<TResponse>(PeerRpcRequest request, long deadlineMs, Action<TResponse?> callback)
         where TResponse : PeerRpcResponse
     {
@@ -41,8 +38,7 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
     /// <summary>Stops waiting for a response.</summary>
     public void Cancel(PeerRpcRequest request) => _pending.RemoveAll(call => call.Request.Id == request.Id);
 
-    /// <summary>Handles a response. A part that asks requests registers this method in <see cref="LoopComponent.Register"/> for the type of its
-    /// answers.</summary>
+    /// <summary>Completes the matching request. A component that sends requests registers this method for its response type.</summary>
     public void Handle(PeerRpcResponse response)
     {
         int index = _pending.FindIndex(call => call.Request.Id == response.Id && call.Request.To == response.From && call.ResponseType == response.GetType());
@@ -52,9 +48,9 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
         }
     }
 
-    /// <summary>Accepts a request that must not be carried out twice. A frame may arrive twice, and the second attempt would fail because of the
+    /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and the second attempt would fail because of the
     /// first.</summary>
-    /// <returns>False if the request came before. Its response is then sent again, or will follow.</returns>
+    /// <returns>False for a duplicate. Its response is then resent, or is still to come.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
         if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))
@@ -75,7 +71,7 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
         return true;
     }
 
-    /// <summary>Answers an accepted request.</summary>
+    /// <summary>Sends the response to an accepted request.</summary>
     /// <param name="remember">False if nothing was done, so that the request counts as new if it arrives again.</param>
     public void Respond(PeerRpcResponse response, bool remember)
     {

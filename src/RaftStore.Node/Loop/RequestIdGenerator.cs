@@ -3,15 +3,15 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Numbers that are never repeated, not even by a later run of this node, because a late response to an earlier run must not match a request of this
-/// one. The upper half is drawn at random for each run, and again when the lower half, a counter, is used up.</summary>
+/// <summary>Generates request ids that do not repeat across restarts, so that a late response to an earlier run matches no request of this one. The lower half
+/// is a counter. The upper half is random for each run, and changes when the counter overflows.</summary>
 internal sealed class RequestIdGenerator
 {
     private ulong _random;
     private ulong _run;
     private uint _next;
 
-    /// <summary>Draws the upper half from everything that distinguishes this run.</summary>
+    /// <summary>Seeds the upper half from everything that distinguishes this run.</summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
         _random = Mix(options.Seed);
@@ -21,7 +21,6 @@ internal sealed class RequestIdGenerator
         NextRun();
     }
 
-    /// <summary>The next number.</summary>
     public ulong Next() => Next(1);
 
     /// <summary>Reserves <paramref name="count"/> consecutive numbers and returns the first.</summary>
@@ -37,7 +36,7 @@ internal sealed class RequestIdGenerator
         return first;
     }
 
-    // 30 bits, so that the whole number is positive, as the gate requires.
+    // 30 bits, so that the whole id is in the range that FrameDecoder accepts.
     private void NextRun()
     {
         _random = Mix(_random);
@@ -45,7 +44,7 @@ internal sealed class RequestIdGenerator
         _next = 0;
     }
 
-    // The finaliser of SplitMix64, in which every input bit affects every output bit.
+    // The SplitMix64 finalizer, in which every input bit affects every output bit.
     private static ulong Mix(ulong value)
     {
         unchecked

@@ -3,7 +3,7 @@ using RaftStore.Raft.Core;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Delays a retry at the same leader, so that a stale hint cannot cause a loop. Another leader or another term ends the pause.</summary>
+/// <summary>Delays a retry to the same leader, so that a stale leader hint cannot cause a busy loop. A new leader or term ends the delay.</summary>
 internal sealed class RetryDelay
 {
     /// <summary>Longer than a round trip, yet unnoticeable compared with an election.</summary>

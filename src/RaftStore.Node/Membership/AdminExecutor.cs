@@ -7,11 +7,11 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Carries out cluster changes, for callers on this node and for other members. As leader it changes the members and transfers leadership; any member
-/// repairs its own state. A change that has to wait for an earlier one is retried until its deadline. Event loop only.</summary>
+/// <summary>Executes admin requests from this node and from other members. The leader changes members and transfers leadership; any member repairs its own
+/// state. A change that has to wait for an earlier one is retried until its deadline. Event loop only.</summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
-    /// <summary>Maximum number of tasks. Further requests from other members are refused. A few are enough, because only people change a cluster.</summary>
+    /// <summary>The maximum number of tasks. Further requests from other members are refused. Admin requests are rare, so a few are enough.</summary>
     private const int MaxTasks = 64;
 
     private readonly List<AdminTask> _tasks = [];
@@ -22,9 +22,9 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     /// <summary>True if this node is responsible for the action now.</summary>
     public bool IsForThisNode(AdminAction action) => action is RepairState repairing ? repairing.Member == context.Self : context.IsLeader;
 
-    /// <summary>Carries out an action, now or when it becomes possible. <paramref name="callback"/> receives the outcome, or null if nothing was done
-    /// because this node no longer leads.</summary>
-    /// <param name="isRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
+    /// <summary>Executes an action, now or when it becomes possible. <paramref name="callback"/> receives the outcome, or null if nothing was done because this
+    /// node no longer leads.</summary>
+    /// <param name="isRepeated">True if the request also went to the leader of an earlier term, which may have executed it.</param>
     public void Begin(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
     {
         AdminTask task = new(action, isRepeated, deadlineMs, callback) { Term = context.Core.Term };
@@ -76,8 +76,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         }
     }
 
-    /// <summary>Handles another member's request. It must be for this node, or for the leader of exactly that term, because the asking node may ask another
-    /// leader in a later one.</summary>
+    /// <summary>Handles another member's request. It must be for this node, or for the leader of exactly that term, because the sender may retry with a later
+    /// leader.</summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -246,9 +246,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     }
 }
 
-/// <summary>A cluster change that this node carries out. Event loop only.</summary>
-/// <param name="action">The change.</param>
-/// <param name="isRepeated">True if the leader of an earlier term was asked too, and may have done it.</param>
+/// <summary>An admin action that this node is executing. Event loop only.</summary>
+/// <param name="isRepeated">True if the request also went to the leader of an earlier term, which may have executed it.</param>
 /// <param name="deadlineMs">When the caller stops waiting.</param>
 /// <param name="callback">Receives the outcome; null if nothing was done because this node does not lead in that term.</param>
 internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
@@ -265,10 +264,10 @@ internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadli
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The member it is about.</summary>
+    /// <summary>The affected member.</summary>
     public NodeId Member { get; set; } = action is RepairState repair ? repair.Member : NodeId.None;
 
-    /// <summary>The term in which this node must lead to carry it out.</summary>
+    /// <summary>The term in which this node must lead to execute the action.</summary>
     public required long Term { get; init; }
 
     /// <summary>The index of the change's entry.</summary>

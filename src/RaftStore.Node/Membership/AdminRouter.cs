@@ -6,15 +6,15 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Handles cluster changes requested by callers on this node. Passes each to <see cref="AdminExecutor"/> if this node can do it, otherwise to the
-/// leader, or to the member that needs a repair. A request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
+/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member to repair. A
+/// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
 /// <remarks>
 /// If the leader is lost, the change is retried with the next one. This is safe: a request is valid for one term, and once a later leader's first entry
 /// commits, nothing more can come from earlier terms. So that leader either finds the change done, or starts it.
 /// </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
-    /// <summary>Maximum number of pending requests. A few are enough, because only people change a cluster.</summary>
+    /// <summary>The maximum number of pending requests. Admin requests are rare, so a few are enough.</summary>
     private const int MaxRequests = 64;
 
     private readonly List<PendingAdminRequest> _requests = [];
@@ -53,7 +53,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             }
             else if (leaderless.HasExpired && !pending.IsRepeated && pending.Action is not RepairState)
             {
-                // Only one node can do a repair, and it knows by itself whether it can.
+                // Repairs are exempt: the member to repair decides whether it can proceed.
                 End(pending, new AdminOutcome(AdminResult.NoLeader, pending.Member));
             }
         }
@@ -106,7 +106,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
         else if (pending.Action is RepairState repair)
         {
-            // The member answers before this node's own deadline, with its progress.
+            // The member responds with its progress before this node's own deadline.
             Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
         }
         else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
@@ -131,7 +131,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
     {
         if (outcome is not { } known)
         {
-            // Ask the next leader.
+            // Retry with the next leader.
             pending.IsInProgress = false;
             pending.Sent = null;
             pending.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
@@ -166,7 +166,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
     }
 }
 
-/// <summary>A cluster change that a caller on this node has requested. Event loop only.</summary>
+/// <summary>A local admin request that has not completed. Event loop only.</summary>
 internal sealed class PendingAdminRequest(AdminInput input)
 {
     public AdminAction Action { get; } = input.Action;
@@ -175,23 +175,23 @@ internal sealed class PendingAdminRequest(AdminInput input)
 
     public TaskCompletionSource<AdminOutcome> Completion { get; } = input.Completion;
 
-    /// <summary>The member it is about, if known.</summary>
+    /// <summary>The affected member, if known.</summary>
     public NodeId Member { get; set; } = input.Action is RepairState repair ? repair.Member : NodeId.None;
 
-    /// <summary>True while a node is carrying it out.</summary>
+    /// <summary>True while a node is executing the request.</summary>
     public bool IsInProgress { get; set; }
 
     /// <summary>The request sent to another member; null if there is none.</summary>
     public AdminRequest? Sent { get; set; }
 
-    /// <summary>The term in which it was last started or asked for.</summary>
+    /// <summary>The term of the last attempt.</summary>
     public long Term { get; set; }
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The term of the last leader that was lost while it had this request; 0 for none. That leader is not asked again in that term.</summary>
+    /// <summary>The term of the last leader that was lost while it had this request; 0 for none. The request is not sent again in that term.</summary>
     public long LostTerm { get; set; }
 
-    /// <summary>True if a lost leader may have done it.</summary>
+    /// <summary>True if a lost leader may have executed the request.</summary>
     public bool IsRepeated { get; set; }
 }

@@ -6,8 +6,8 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Answers requests about the cluster. If this node leads, it answers from its own data. Otherwise it asks the leader, and falls back to its own data
-/// if no response comes in time. Event loop only.</summary>
+/// <summary>Serves cluster status requests. The leader responds from its own data. A follower asks the leader, and falls back to its own data after a timeout.
+/// Event loop only.</summary>
 internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : LoopComponent
 {
     /// <summary>How long to wait for the leader: two round trips on the slowest network that a cluster is likely to run on.</summary>
@@ -41,7 +41,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
         return rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => context.Respond(input.Completion, response?.View ?? LocalView()));
     }
 
-    /// <summary>Handles another member's request. It changes nothing, so it may arrive twice.</summary>
+    /// <summary>Handles another member's request. It changes nothing, so duplicates are harmless.</summary>
     private void Handle(ClusterStatusRequest request)
         => context.Outbox.Send(new ClusterStatusResponse(context.Self, request.From, context.Core.Term, request.Id, context.IsLeader ? LocalView() : null)
         {

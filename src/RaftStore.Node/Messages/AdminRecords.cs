@@ -19,7 +19,7 @@ public sealed record AdminRequestRecord
     [ProtoMember(3)]
     public AddLearnerRecord? Add { get; init; }
 
-    /// <summary>Give this learner a vote.</summary>
+    /// <summary>Promote the learner with this id.</summary>
     [ProtoMember(4)]
     public uint? Promote { get; init; }
 
@@ -35,7 +35,7 @@ public sealed record AdminRequestRecord
     [ProtoMember(7)]
     public uint? TransferTo { get; init; }
 
-    /// <summary>True if the leader of an earlier term was asked too, and may have done it.</summary>
+    /// <summary>True if the request also went to the leader of an earlier term, which may have executed it.</summary>
     [ProtoMember(8)]
     public bool IsRepeated { get; init; }
 
@@ -77,7 +77,7 @@ public sealed record AddLearnerRecord
 [ProtoContract]
 public sealed record RemoveRecord
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The member's node id.</summary>
     [ProtoMember(1)]
     public uint Id { get; init; }
 
@@ -90,7 +90,7 @@ public sealed record RemoveRecord
 [ProtoContract]
 public sealed record UpdateRecord
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The member's node id.</summary>
     [ProtoMember(1)]
     public uint Id { get; init; }
 
@@ -115,7 +115,7 @@ public sealed record UpdateRecord
 [ProtoContract]
 public sealed record RepairRecord
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The member's node id.</summary>
     [ProtoMember(1)]
     public uint Id { get; init; }
 
@@ -136,7 +136,7 @@ public sealed record AdminResponseRecord
     [ProtoMember(2)]
     public uint Result { get; init; }
 
-    /// <summary>The member that it is about.</summary>
+    /// <summary>The id of the affected member.</summary>
     [ProtoMember(3)]
     public uint Member { get; init; }
 
@@ -157,11 +157,11 @@ public sealed record RepairStatusRecord
     [ProtoMember(2)]
     public long Index { get; init; }
 
-    /// <summary>Bytes of it received.</summary>
+    /// <summary>Bytes of the snapshot received so far.</summary>
     [ProtoMember(3)]
     public long ReceivedBytes { get; init; }
 
-    /// <summary>Its length in bytes; 0 if unknown.</summary>
+    /// <summary>The snapshot's length in bytes; 0 if unknown.</summary>
     [ProtoMember(4)]
     public long LengthBytes { get; init; }
 }

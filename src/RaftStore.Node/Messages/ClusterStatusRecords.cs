@@ -32,7 +32,7 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(3)]
     public long CommitIndex { get; init; }
 
-    /// <summary>Every member.</summary>
+    /// <summary>One record per member, at most <see cref="Raft.Membership.ConfigurationCodec.MaxMembers"/>.</summary>
     [ProtoMember(MembersField)]
     public ImmutableArray<MemberStatusRecord> Members { get; init; } = [];
 
@@ -49,31 +49,31 @@ public sealed record ClusterStatusResponseRecord
 [ProtoContract]
 public sealed record MemberStatusRecord
 {
-    /// <summary>The member.</summary>
+    /// <summary>The member's id, name and addresses.</summary>
     [ProtoMember(1)]
     public MemberRecord? Member { get; init; }
 
-    /// <summary>The last entry that it has confirmed as durable.</summary>
+    /// <summary>The last entry that the member has acknowledged as durable.</summary>
     [ProtoMember(2, DataFormat = DataFormat.ZigZag)]
     public long MatchIndex { get; init; }
 
-    /// <summary>The last entry that it has applied.</summary>
+    /// <summary>The last entry that the member has applied.</summary>
     [ProtoMember(3, DataFormat = DataFormat.ZigZag)]
     public long AppliedIndex { get; init; }
 
-    /// <summary>Milliseconds since its last response.</summary>
+    /// <summary>Milliseconds since the member's last response.</summary>
     [ProtoMember(4, DataFormat = DataFormat.ZigZag)]
     public long LastContactMs { get; init; }
 
-    /// <summary>Whether it has a vote.</summary>
+    /// <summary>False for a learner.</summary>
     [ProtoMember(5)]
     public bool IsVoter { get; init; }
 
-    /// <summary>Whether it keeps up with the leader.</summary>
+    /// <summary>Whether the member keeps up with the leader.</summary>
     [ProtoMember(6)]
     public bool IsCaughtUp { get; init; }
 
-    /// <summary>How many bytes it has of a snapshot that is being sent to it.</summary>
+    /// <summary>How many bytes the member has acknowledged of the snapshot being sent to it.</summary>
     [ProtoMember(7)]
     public long SnapshotHeldBytes { get; init; }
 
@@ -81,11 +81,11 @@ public sealed record MemberStatusRecord
     [ProtoMember(8)]
     public long SnapshotBytes { get; init; }
 
-    /// <summary>Whether its disk is full.</summary>
+    /// <summary>Whether the member's disk is full.</summary>
     [ProtoMember(9)]
     public bool LacksLogSpace { get; init; }
 
-    /// <summary>Whether it is short of memory.</summary>
+    /// <summary>Whether the member is low on memory.</summary>
     [ProtoMember(10)]
     public bool LacksMemory { get; init; }
 }
@@ -94,31 +94,31 @@ public sealed record MemberStatusRecord
 [ProtoContract]
 public sealed record MemberRecord
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The node id; never 0.</summary>
     [ProtoMember(1)]
     public uint Id { get; init; }
 
-    /// <summary>Its name.</summary>
+    /// <summary>The member's unique name in the cluster.</summary>
     [ProtoMember(2), DefaultValue("")]
     public string Name { get; init; } = "";
 
-    /// <summary>Its peer address, host:port.</summary>
+    /// <summary>The advertised peer address, host:port.</summary>
     [ProtoMember(3), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 
-    /// <summary>Its client URL.</summary>
+    /// <summary>The advertised client URL.</summary>
     [ProtoMember(4), DefaultValue("")]
     public string ClientAddress { get; init; } = "";
 
-    /// <summary>The number of its data directory.</summary>
+    /// <summary>The instance id of the member's data directory.</summary>
     [ProtoMember(5, DataFormat = DataFormat.FixedSize)]
     public ulong Instance { get; init; }
 
-    /// <summary>Whether the leader gives it a vote once it keeps up.</summary>
+    /// <summary>Whether the leader promotes this learner once it has caught up.</summary>
     [ProtoMember(6)]
     public bool AutoPromote { get; init; }
 
-    /// <summary>The member that it replaces when it gets a vote; 0 for none.</summary>
+    /// <summary>The member that this learner replaces when it is promoted; 0 for none.</summary>
     [ProtoMember(7)]
     public uint Replaces { get; init; }
 }

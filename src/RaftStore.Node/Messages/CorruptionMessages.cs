@@ -10,6 +10,6 @@ namespace RaftStore.Node.Messages;
 /// <param name="WantsResponse">True if the sender asks for the receiver's hash at that index.</param>
 internal sealed record StateHashReport(NodeId From, NodeId To, long Term, StateHash State, uint HashFormat, bool WantsResponse) : Message(From, To, Term);
 
-/// <summary>A member with a wrong state asks the leader of that term for a snapshot.</summary>
+/// <summary>Asks the leader of that term for a snapshot, to repair the sender's corrupt state.</summary>
 /// <param name="MinIndex">The last entry that the sender has applied; it has no use for an older snapshot.</param>
 internal sealed record StateRequest(NodeId From, NodeId To, long Term, long MinIndex) : Message(From, To, Term);

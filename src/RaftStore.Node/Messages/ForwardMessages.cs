@@ -22,7 +22,7 @@ internal enum ForwardOutcome : byte
     /// <summary>Refused before it was proposed: the leader is shutting down.</summary>
     ShuttingDown = 4,
 
-    /// <summary>Nobody can tell whether it was applied.</summary>
+    /// <summary>The command may or may not have been applied.</summary>
     Unknown = 5,
 
     /// <summary>Refused before it was proposed: the leader is short of memory.</summary>
@@ -32,7 +32,6 @@ internal enum ForwardOutcome : byte
 /// <summary>One command that a follower forwards.</summary>
 /// <param name="Id">The sender's id for it, never used twice.</param>
 /// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
-/// <param name="Command">The command.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command);
 
 /// <summary>Commands for the leader of exactly <paramref name="Term"/>. Another node, or the same one in another term, refuses them, so a late or
@@ -44,12 +43,11 @@ internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOn
 /// <summary>The outcome of one forwarded command.</summary>
 internal readonly record struct ForwardedResult(ulong Id, ForwardOutcome Outcome, KvResult Result);
 
-/// <summary>Asks the leader of <paramref name="Term"/> about commands that were forwarded to it in that term and whose answers are overdue, and
-/// perhaps lost. It uses the same connection as the commands, so that it arrives after them.</summary>
+/// <summary>Asks the leader of <paramref name="Term"/> for overdue responses to commands forwarded in that term. It uses the same connection as the commands,
+/// so that it arrives after them.</summary>
 internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnlyList<ulong> Ids) : Message(From, To, Term)
 {
-    /// <summary>Maximum number of commands in one request. Their responses, of at most 2 KiB each, must leave room for heartbeats on the control
-    /// channel.</summary>
+    /// <summary>The maximum number of ids in one query. Their responses, of at most 2 KiB each, must not delay heartbeats on the control channel.</summary>
     public const int MaxIds = 128;
 }
 

@@ -65,9 +65,9 @@ public enum HandshakeChannel
     /// <summary>As <see cref="PeerChannel.Snapshot"/>.</summary>
     Snapshot = 3,
 
-    /// <summary>Initial members forming their cluster. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>
+    /// <summary>The bootstrap protocol. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>
     Bootstrap = 4,
 
-    /// <summary>Asks who is there. The response describes the acceptor and ends the connection.</summary>
+    /// <summary>A probe. The response describes the acceptor and ends the connection.</summary>
     Probe = 5,
 }

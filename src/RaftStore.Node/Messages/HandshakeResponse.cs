@@ -42,11 +42,12 @@ public sealed record HandshakeResponse
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
-    /// <summary>A random number for each start of the process. It shows whether two answers with the same name come from one node or from two.</summary>
+    /// <summary>A random number that changes each time the acceptor starts. It shows whether two responses with the same name come from one node or from
+    /// two.</summary>
     [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 
-    /// <summary>The number of the acceptor's data directory if it is waiting to join; otherwise 0.</summary>
+    /// <summary>The instance id of the acceptor's data directory if it is waiting to join; otherwise 0.</summary>
     [ProtoMember(10, DataFormat = DataFormat.FixedSize)]
     public ulong Instance { get; init; }
 
@@ -79,15 +80,15 @@ public sealed record HandshakeResponse
     public bool ExpectsSender { get; init; }
 }
 
-/// <summary>One initial member of a list.</summary>
+/// <summary>One entry in a list of initial members.</summary>
 [ProtoContract]
 public sealed record InitialClusterMember
 {
-    /// <summary>Its name.</summary>
+    /// <summary>The member's unique name in the cluster.</summary>
     [ProtoMember(1), DefaultValue("")]
     public string Name { get; init; } = "";
 
-    /// <summary>Its peer address, host:port.</summary>
+    /// <summary>The advertised peer address, host:port.</summary>
     [ProtoMember(2), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 
@@ -99,7 +100,7 @@ public sealed record InitialClusterMember
 /// <summary>Why a connection is refused.</summary>
 public enum HandshakeRefusal
 {
-    /// <summary>It is not refused.</summary>
+    /// <summary>The connection is accepted.</summary>
     None = 0,
 
     /// <summary>The handshake request is malformed.</summary>
@@ -133,15 +134,15 @@ public enum NodeStage
     /// <summary>The node does not say, or this version does not know the stage.</summary>
     Unknown = 0,
 
-    /// <summary>Its directory is empty, and it is waiting to join a cluster.</summary>
+    /// <summary>The data directory is empty, and the node is waiting to join a cluster.</summary>
     Joining = 1,
 
-    /// <summary>Its directory is empty, and it is looking for other initial members or for a cluster to join.</summary>
+    /// <summary>The data directory is empty, and the node is using DNS to find other initial members or a cluster to join.</summary>
     Discovering = 2,
 
-    /// <summary>It is founding a cluster with a fixed list of initial members, which may already be durable.</summary>
+    /// <summary>The node is bootstrapping a cluster with a fixed list of initial members, which may already be durable.</summary>
     Forming = 3,
 
-    /// <summary>It belongs to a formed cluster.</summary>
+    /// <summary>The node belongs to a formed cluster.</summary>
     Formed = 4,
 }

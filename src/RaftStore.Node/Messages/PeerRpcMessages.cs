@@ -3,7 +3,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Messages;
 
-/// <summary>A request to another member, which answers it once.</summary>
+/// <summary>A request to another member that gets one response.</summary>
 /// <param name="Id">The sender's id for it, never used twice.</param>
 internal abstract record PeerRpcRequest(NodeId From, NodeId To, long Term, ulong Id) : Message(From, To, Term);
 

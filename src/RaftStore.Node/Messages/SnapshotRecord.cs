@@ -7,7 +7,7 @@ namespace RaftStore.Node.Messages;
 [ProtoContract]
 public sealed record SnapshotRecord
 {
-    /// <summary>The last entry in it.</summary>
+    /// <summary>The index of the last entry in the snapshot.</summary>
     [ProtoMember(1)]
     public long LastIndex { get; init; }
 

@@ -7,8 +7,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Handles linearizable reads. One confirmation is in progress at a time; reads that arrive meanwhile wait for the next one. A read may only use a
-/// confirmation that was requested after it arrived (thesis §6.4). Event loop only.</summary>
+/// <summary>Serves linearizable reads with ReadIndex (thesis  Event loop only.6.4). One ReadIndex is pending at a time. Reads that arrive meanwhile share the
+/// next one, because a read may only use a ReadIndex that was requested after it arrived. Event loop only.</summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
     /// <summary>Maximum number of separate groups of confirmed reads while this node catches up. After that, a new group joins the previous one and waits
@@ -22,7 +22,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private WaiterList<ReadWaiter> _pending = new();
     private ReadId? _pendingId;
 
-    /// <summary>True while a confirmation is in progress, so that new reads wait for the next.</summary>
+    /// <summary>True while a ReadIndex is pending, so that new reads wait for the next.</summary>
     public bool IsReadIndexPending => _pendingId is not null;
 
     /// <summary>Groups of reads that wait until their index is applied.</summary>
@@ -83,14 +83,14 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             Finish(read, RefusalReason.NoLeader);
         }
 
-        // A node that stops waits for its open requests, and the revision that these want may never come.
+        // Shutdown waits for pending requests, and the revision that these reads want may never come.
         if (context.Inputs.IsClosed)
         {
             _revisions.Refuse(RefusalReason.ShuttingDown);
         }
     }
 
-    /// <summary>Asks for the next confirmation if reads are waiting and none is in progress.</summary>
+    /// <summary>Requests the next ReadIndex if reads are waiting and none is pending.</summary>
     public override void Submit()
     {
         if (context.Loading is not null)
@@ -112,7 +112,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         core.ReadIndex(id);
     }
 
-    /// <summary>Handles a confirmation: its reads may be served once <paramref name="read"/>'s index is applied.</summary>
+    /// <summary>Handles a confirmed ReadIndex. Its reads complete once that index is applied.</summary>
     public void IndexConfirmed(ConfirmedRead read)
     {
         if (_pendingId != read.Id)
@@ -141,7 +141,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         MoveAll(_pending, last.Reads);
     }
 
-    /// <summary>Handles a failed confirmation: its reads join the next one, which gets a new id.</summary>
+    /// <summary>Handles a failed ReadIndex. Its reads join the next one, which gets a new id.</summary>
     public void IndexFailed(FailedRead read)
     {
         if (_pendingId != read.Id)

@@ -14,7 +14,6 @@ internal sealed class RevisionWaiters(LoopContext context)
     private long _minRevision = long.MaxValue;
     private long _order;
 
-    /// <summary>The number of waiting reads.</summary>
     public int Count => _waiting.Count;
 
     /// <summary>Adds a read that waits for <see cref="ReadWaiter.Revision"/>.</summary>

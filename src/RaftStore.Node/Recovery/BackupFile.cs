@@ -10,7 +10,7 @@ namespace RaftStore.Node.Recovery;
 /// <summary>A snapshot file outside of a data directory: a backup.</summary>
 /// <param name="Cluster">The cluster that it comes from.</param>
 /// <param name="Metadata">The last entry included, the members, the length.</param>
-/// <param name="Facts">What it contains.</param>
+/// <param name="Facts">The revision, key count and state hash that it holds.</param>
 public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, KvSnapshotInfo Facts)
 {
     /// <summary>Reads the whole file and verifies every checksum and the state hash, with only one version in memory at a time.</summary>

@@ -13,9 +13,9 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Recovery;
 
 /// <summary>A new cluster with one member, made from the state of another cluster: from a backup, or from what is left of a lost one.</summary>
-/// <remarks>Nothing may mistake it for the old one. It gets a new id, which keeps out every member and file of the old cluster. Its revision continues
-/// as <see cref="HistoryFork"/> says, and all earlier ones are compacted. So a client that remembers one reads the store again.</remarks>
-/// <param name="Cluster">Its id.</param>
+/// <remarks>The new cluster id keeps out every member and file of the old cluster. The revision continues as <see cref="HistoryFork"/> chooses, and all earlier
+/// revisions are compacted, so clients that remember one must read the store again.</remarks>
+/// <param name="Cluster">The new cluster's id.</param>
 /// <param name="Name">The name of its only member.</param>
 /// <param name="PeerAddress">That member's peer address, host:port.</param>
 /// <param name="Index">The index of its snapshot.</param>
@@ -29,8 +29,8 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
     /// <summary>The only member's id. Ids must not be reused within a cluster, but this is a new one.</summary>
     private static readonly NodeId OnlyMember = new(1);
 
-    /// <summary>The command line that starts its member; followed by a line of advice, if other machines can reach it.</summary>
-    /// <param name="path">Its data directory.</param>
+    /// <summary>The command line that starts the member. Unless its address is a loopback address, a line about TLS follows.</summary>
+    /// <param name="path">The member's data directory.</param>
     public string StartCommand(string path)
     {
         int colon = PeerAddress.LastIndexOf(':');
@@ -42,7 +42,7 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
                 + "If the cluster uses certificates between its nodes, give the --peer-tls flags in place of --insecure.";
     }
 
-    /// <summary>Makes one with a random id.</summary>
+    /// <summary>Plans a new cluster with a random id.</summary>
     /// <param name="last">The last index and revision that are known of the old cluster.</param>
     /// <param name="unixTimeMs">The wall clock.</param>
     /// <param name="bump">How far to raise both, at least 0; null to let <see cref="HistoryFork"/> choose.</param>

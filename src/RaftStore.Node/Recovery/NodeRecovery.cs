@@ -12,7 +12,7 @@ using RaftStore.Storage.Wal;
 namespace RaftStore.Node.Recovery;
 
 /// <summary>Everything in a data directory, read and checked.</summary>
-/// <param name="Start">What a <see cref="Replica"/> needs to start.</param>
+/// <param name="Start">What a <see cref="Runtime.Replica"/> needs to start.</param>
 /// <param name="Log">The open log. The code that runs the log writer must dispose of it.</param>
 /// <param name="Found">What the log contained.</param>
 public sealed record RecoveredNode(NodeStart Start, WriteAheadLog Log, RecoveredLog Found);
@@ -22,9 +22,9 @@ public sealed record RecoveredNode(NodeStart Start, WriteAheadLog Log, Recovered
 public static class NodeRecovery
 {
     /// <summary>Recovers a node of a formed cluster.</summary>
-    /// <param name="nowMs">Monotonic milliseconds, on the clock that <see cref="Replica.RunOnce"/> will get.</param>
+    /// <param name="nowMs">Monotonic milliseconds, on the clock that <see cref="Runtime.Replica.RunOnce"/> will get.</param>
     /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the event loop.</param>
-    /// <param name="report">Called now and then with the progress; may be null.</param>
+    /// <param name="report">Called periodically with the progress; may be null.</param>
     /// <param name="logCacheBytes">How much of the applied log to keep in memory for followers.</param>
     /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replay does not give the state that was recorded. The
     /// message names the file.</exception>
@@ -55,7 +55,7 @@ public static class NodeRecovery
             throw;
         }
 
-        // The previous process may have ended while it sent an older one.
+        // An older snapshot is left over if the previous run ended while sending it.
         snapshots.DeleteOlder();
         RaftInitialState initial = new()
         {
@@ -113,7 +113,7 @@ public enum RecoveryStage
 }
 
 /// <summary>How much of its disk a starting node has read.</summary>
-/// <param name="Stage">What it is reading.</param>
-/// <param name="Done">How much of it is read.</param>
-/// <param name="Total">How much there is in all.</param>
+/// <param name="Stage">What the node is reading.</param>
+/// <param name="Done">Bytes or segments read so far.</param>
+/// <param name="Total">Bytes or segments in total.</param>
 public sealed record RecoveryProgress(RecoveryStage Stage, long Done, long Total);

@@ -10,11 +10,11 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>What one data directory still holds of a cluster that has lost a majority of its members for good. It is read without starting a node and
-/// without changing anything.</summary>
+/// <summary>The state that one data directory holds of a cluster that has permanently lost its quorum. It is read without starting a node or changing any
+/// file.</summary>
 public sealed record QuorumLossRecovery
 {
-    /// <summary>The most entries in <see cref="Skipped"/>.</summary>
+    /// <summary>The maximum number of entries in <see cref="Skipped"/>.</summary>
     public const int MaxListed = 1000;
 
     /// <summary>The node that the directory belongs to.</summary>
@@ -47,16 +47,17 @@ public sealed record QuorumLossRecovery
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
     public QuarantineInfo? Quarantine { get; init; }
 
-    /// <summary>How the replay differs from what the log's writer computed; null if it does not.</summary>
+    /// <summary>How the replayed state differs from the recorded checkpoint; null if it matches.</summary>
     public string? Mismatch { get; init; }
 
-    /// <summary>The entries that were not applied, on request. The list ends after <see cref="MaxListed"/>.</summary>
+    /// <summary>The entries that the operator chose to skip; at most <see cref="MaxListed"/>.</summary>
     public required IReadOnlyList<SkippedEntry> Skipped { get; init; }
 
-    /// <summary>How many of all skipped entries are requests of clients.</summary>
+    /// <summary>How many of all skipped entries are client requests.</summary>
     public required long SkippedRequests { get; init; }
 
-    /// <summary>The state with every other entry applied, even those not known to be committed, because their writes may have been acknowledged.</summary>
+    /// <summary>The state with all entries applied that were not skipped. This includes entries not known to be committed, because they may have been
+    /// acknowledged.</summary>
     public required KvStore Store { get; init; }
 
     /// <summary>Reads a directory of a formed cluster.</summary>
@@ -116,7 +117,6 @@ public sealed record QuorumLossRecovery
 
     /// <summary>Makes a new cluster with one member in the same directory, and keeps the old data next to it. A crash leaves one or the other.</summary>
     /// <param name="directory">The directory, still locked.</param>
-    /// <param name="plan">The new cluster.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the exchange.</exception>
     public void Replace(IFileSystem files, DataDirectory directory, NewCluster plan)
     {
@@ -126,7 +126,7 @@ public sealed record QuorumLossRecovery
     }
 }
 
-/// <summary>An entry that a recovery gives up.</summary>
-/// <param name="Id">Its index and term.</param>
-/// <param name="Description">What it does and to which keys, without values.</param>
+/// <summary>An entry that a recovery discards.</summary>
+/// <param name="Id">The entry's index and term.</param>
+/// <param name="Description">The command and its keys, without values.</param>
 public readonly record struct SkippedEntry(EntryId Id, string Description);

@@ -18,10 +18,9 @@ internal sealed class StateReplay
     private long _keptBytes;
 
     /// <summary>Loads the newest snapshot, if there is one.</summary>
-    /// <param name="snapshots">The snapshot directory.</param>
     /// <param name="initialMembers">The members if there is no snapshot.</param>
     /// <param name="maxKeptBytes">Maximum bytes of applied batches to keep.</param>
-    /// <param name="report">Called now and then with the progress; may be null.</param>
+    /// <param name="report">Called periodically with the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">The snapshot is damaged.</exception>
     public StateReplay(SnapshotStore snapshots, Configuration initialMembers, long maxKeptBytes, Action<RecoveryProgress>? report = null)
     {
@@ -34,7 +33,6 @@ internal sealed class StateReplay
         Intake = new ReplaySink(Apply, (number, count) => report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count)));
     }
 
-    /// <summary>The state.</summary>
     public KvStore Store { get; }
 
     /// <summary>Receives the log's committed batches.</summary>
@@ -58,10 +56,10 @@ internal sealed class StateReplay
     /// <summary>The last applied batches.</summary>
     public IReadOnlyCollection<EntryBatch> Kept => _kept;
 
-    /// <summary>What the log's writer computed.</summary>
+    /// <summary>The entry and state hash that the previous run recorded.</summary>
     public Checkpoint Checkpoint { get; init; }
 
-    /// <summary>The first entry that is not applied, and what gets it and each later one instead.</summary>
+    /// <summary>The index of the first entry to skip, and the callback that receives each skipped entry.</summary>
     public (long Index, Action<Entry> OnSkipped) Stop { get; init; } = (long.MaxValue, static _ => { });
 
     /// <summary>How the replay differs from the <see cref="Checkpoint"/>; null if it does not, or has not reached it.</summary>
@@ -100,7 +98,7 @@ internal sealed class StateReplay
             }
         }
 
-        // Only what a published state has dropped is reclaimed.
+        // Dropped versions are reclaimed only after publishing.
         Store.Publish();
         Applied = batch.Last;
         if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index)

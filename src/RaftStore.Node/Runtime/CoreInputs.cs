@@ -7,14 +7,14 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Passes the core the time, the progress of the disk, and those messages that depend on free space. All others reach the core directly from
+/// <summary>Feeds the Raft core with ticks, log completions and the messages that depend on free space. All other messages reach the core directly from
 /// <see cref="InputRouter"/>. Event loop only.</summary>
 internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages held) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;
 
-    /// <summary>True if this follower applies more slowly than the leader, or may not apply now. Only committed entries count: to commit the others
-    /// it may need the very entries that would be refused.</summary>
+    /// <summary>True if this follower's backlog of unapplied entries is over the limit. It must have committed entries to apply; otherwise it may need the very
+    /// entries that would be refused.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override void Register(InputRouter inputs)
@@ -50,7 +50,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
             return;
         }
 
-        // The leader might have sent just this first part; it will send the rest again.
+        // Accepting a prefix is safe: the leader could have sent just that, and will resend the rest.
         _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
     }
 
@@ -69,7 +69,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
     {
         if (change.Channel == PeerChannel.Bulk)
         {
-            // Opened or lost: whatever was sent while there was no connection is gone.
+            // Messages sent while there was no connection are lost, so this applies to a new connection too.
             _core.PeerUnreachable(change.Peer);
         }
     }

@@ -5,8 +5,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>One iteration of the event loop: handles the inputs, advances the core, carries out its requests, and applies committed entries for a few
-/// milliseconds. The <see cref="LoopComponents"/> do the rest. Event loop only, unless marked otherwise.</summary>
+/// <summary>Runs one iteration at a time: handles the inputs, ticks the core, processes its <see cref="Ready"/>, and applies committed entries for a few
+/// milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {
     /// <summary>The core's clock needs no finer steps: the shortest time it measures is a heartbeat.</summary>
@@ -40,7 +40,7 @@ internal sealed class EventLoop
     /// <summary>True if there is something to apply, so that the next iteration is due at once.</summary>
     public bool HasWork => _components.Applier.HasWork;
 
-    /// <summary>True while new reads have to wait for the next confirmation.</summary>
+    /// <summary>True while new reads have to wait for the next ReadIndex.</summary>
     public bool IsReadIndexPending => _components.Reads.IsReadIndexPending;
 
     /// <summary>On which threads callers continue.</summary>
@@ -49,10 +49,9 @@ internal sealed class EventLoop
         set => _context.Completions.Mode = value;
     }
 
-    /// <summary>How many callers have been answered.</summary>
+    /// <summary>How many reads and writes have completed.</summary>
     public long ResponseCount => _context.Completions.ResultCount;
 
-    /// <summary>The load of the queues and tables.</summary>
     public LoopLoad Load => _components.Load;
 
     /// <inheritdoc cref="LoopComponents.CreateProposer"/>

@@ -31,7 +31,7 @@ internal sealed class LoopComponents
     {
         _context = context;
 
-        // Parts that others need.
+        // Components that others depend on.
         _log = new LogState(start.Log, context.Options.LogReserveBytes);
         _held = new HeldMessages(message => context.Outbox.Send(message));
         LeaderlessTimer leaderless = new(context);
@@ -75,26 +75,21 @@ internal sealed class LoopComponents
         StatusPublisher = new StatusPublisher(context, _log, repair, snapshots);
     }
 
-    /// <summary>All parts, in the order in which an iteration calls each method.</summary>
+    /// <summary>All components, in the order in which an iteration calls each method.</summary>
     public LoopComponent[] InOrder { get; }
 
-    /// <summary>Linearizable reads.</summary>
     public ReadPath Reads => _reads;
 
-    /// <summary>Applies committed entries.</summary>
     public Applier Applier { get; }
 
-    /// <summary>Carries out the core's requests.</summary>
     public ReadyHandler Ready { get; }
 
-    /// <summary>Publishes the node's status.</summary>
     public StatusPublisher StatusPublisher { get; }
 
-    /// <summary>The load of the queues and tables.</summary>
     public LoopLoad Load => new(
         _log.PendingBytes, _held.Count, _writes.Count, _reads.Count, _reads.ConfirmedGroups, _rpc.Count, _writes.RememberedSenders);
 
-    /// <summary>Makes the proposals of one more background job.</summary>
+    /// <summary>Creates the proposer for one background job.</summary>
     public JobProposer CreateProposer() => new(_context, _log, Applier);
 }
 
@@ -105,5 +100,5 @@ internal sealed class LoopComponents
 /// <param name="Reads">Unfinished reads: waiting for a confirmation, for its index, or for a revision.</param>
 /// <param name="ConfirmedGroups">Groups of reads waiting for their index.</param>
 /// <param name="PendingRpcs">Pending requests to other members.</param>
-/// <param name="ForwardSenders">Runs of members whose forwarded writes are remembered.</param>
+/// <param name="ForwardSenders">Senders whose forwarded writes are remembered for deduplication.</param>
 internal readonly record struct LoopLoad(long LogBytes, int HeldMessages, int Writes, int Reads, int ConfirmedGroups, int PendingRpcs, int ForwardSenders);

@@ -16,10 +16,11 @@ public sealed class NodeRuntime : IDisposable
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
     private const int PollMs = 10;
 
-    /// <summary>The other threads are woken when there is work. This only limits how long a bug could stay hidden.</summary>
+    /// <summary>Workers are woken when there is work. This timeout only limits the harm of a missed wake-up.</summary>
     private const int IdleWaitMs = 1000;
 
-    /// <summary>How long <see cref="Stop"/> waits for a disk that finishes nothing. A sync takes milliseconds, on a bad disk a second or two.</summary>
+    /// <summary><see cref="Stop"/> considers the disk hung after this long without a completed write. A sync takes milliseconds, or a second or two on a bad
+    /// disk.</summary>
     private const int DiskHangMs = 5000;
 
     [ThreadStatic]
@@ -46,10 +47,10 @@ public sealed class NodeRuntime : IDisposable
     private IdleCores? _cores;
     private bool _isStarted;
 
-    /// <summary>Makes the threads; does not start them.</summary>
-    /// <param name="onFatal">Called once with the exception, by the thread that failed. The node does nothing more, and the process must end.</param>
+    /// <summary>Creates the threads without starting them.</summary>
+    /// <param name="onFatal">Called once, on the thread that failed. The node does nothing more, and pending requests never complete.</param>
     /// <param name="clock">The node's clock; null for one that runs at the machine's speed.</param>
-    /// <param name="clients">Who sends requests; null if nobody counts them.</param>
+    /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
     /// <param name="tuning">Optimizations for the whole process; null to leave the process alone.</param>
     public NodeRuntime(
         Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, RecentClients? clients = null, IProcessTuning? tuning = null)
@@ -97,11 +98,12 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>About how many requests are pending. A stale read never is, because it is answered at once: for those, every fourth client counts.</summary>
+    /// <summary>Estimates the pending requests. Stale reads complete at once and are never pending, so a quarter of the active clients counts
+    /// instead.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
-    /// <returns>False if the disk hangs: something is not synced, and a thread still waits for it. The process should end.</returns>
+    /// <returns>False if the disk hangs: some entries are not synced, and a background thread is still blocked on it.</returns>
     public bool Stop(int timeoutMs)
     {
         _replica.BeginShutdown();
@@ -113,7 +115,7 @@ public sealed class NodeRuntime : IDisposable
         long deadlineMs = NodeClock.SystemMs + timeoutMs;
         while (_replica.Waiters > 0 && !IsFatal && NodeClock.SystemMs < deadlineMs)
         {
-            // This happens once per process, so polling is good enough.
+            // This happens only at shutdown, so polling is good enough.
             _snapshotThread.Join(1);
         }
 

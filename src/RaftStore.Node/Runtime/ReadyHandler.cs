@@ -7,7 +7,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Carries out the core's requests in the order in which <see cref="Ready"/> lists them. None of them takes long. Event loop only.</summary>
+/// <summary>Processes the core's <see cref="Ready"/>: sends messages, writes the log and completes reads. No step blocks. Event loop only.</summary>
 internal sealed class ReadyHandler(
     LoopContext context,
     LogState log,
@@ -16,7 +16,7 @@ internal sealed class ReadyHandler(
     (SnapshotDispatcher Dispatcher, SnapshotInstaller Installer) snapshots,
     LogFetchWorker logFetch)
 {
-    /// <summary>Carries out everything that the core has ready.</summary>
+    /// <summary>Processes the core's output until there is none.</summary>
     /// <returns>True if there was anything.</returns>
     public bool Process()
     {

@@ -16,9 +16,9 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>One member of a Raft group. It connects the core with the log, the state machine and the peers, and handles every input completely on one thread
-/// (the event loop), without waiting for disk or network. It starts no threads of its own. Any thread may use it, except for the members marked "Pump
-/// thread".</summary>
+/// <summary>One member of a Raft group. It connects the Raft core with the log, the state machine and the peers. One thread, the event loop, handles every
+/// input and never waits for disk or network. A replica starts no threads: <see cref="NodeRuntime"/> or the simulator drives it. Thread-safe, except for the
+/// members marked "Event loop only".</summary>
 public sealed class Replica
 {
     private readonly NodeOptions _options;
@@ -29,7 +29,7 @@ public sealed class Replica
     private readonly WaiterPool<ReadWaiter> _readPool = new(pool => new ReadWaiter(pool));
     private readonly EventLoop _loop;
 
-    /// <summary>Makes a node that has not run yet.</summary>
+    /// <summary>Creates a replica from recovered state. It does nothing until <see cref="RunOnce"/> is called.</summary>
     public Replica(NodeOptions options, NodeStart start, IPeerTransport transport)
     {
         _options = options;
@@ -53,10 +53,10 @@ public sealed class Replica
         _loop = new EventLoop(context, new LoopComponents(context, start, (SnapshotWorker, LogFetchWorker), latest, _writePool));
     }
 
-    /// <summary>Its Raft group.</summary>
+    /// <summary>The Raft group that this replica belongs to.</summary>
     public GroupId Group => _options.Group;
 
-    /// <summary>The node's status after its last run.</summary>
+    /// <summary>The node's status after the last iteration.</summary>
     public NodeStatus Status => _loop.Status;
 
     /// <summary>The applied state; null while a snapshot is being loaded (<see cref="NodeStatus.Loading"/>).</summary>
@@ -80,8 +80,8 @@ public sealed class Replica
     /// <summary>How many snapshots it has taken and installed since its start. Event loop only.</summary>
     internal (long Taken, long Installed) Snapshots => (_counters.SnapshotsTaken, _counters.SnapshotsInstalled);
 
-    /// <summary>How many writes and reads it has answered since its start, whether or not the caller has noticed. Those answered immediately are not counted.
-    /// Event loop only.</summary>
+    /// <summary>How many writes and reads the event loop has completed since the start. Those refused before they were queued are not counted. Event loop
+    /// only.</summary>
     internal long ResponseCount => _loop.ResponseCount;
 
     /// <summary>Unfinished requests from callers here and on other nodes.</summary>
@@ -91,12 +91,12 @@ public sealed class Replica
     /// <returns>Null while a snapshot is being loaded.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _loop.Store?.OpenReader(kind, continued);
 
-    /// <summary>Proposes a command through the leader, wherever it is. Completes when this node has applied it, or at
-    /// <paramref name="deadlineMs"/>. The command must not change until then.</summary>
+    /// <summary>Proposes a command, and forwards it if another node leads. Completes when this node has applied it, or at <paramref name="deadlineMs"/>. The
+    /// command's memory must not change until then.</summary>
     /// <param name="command">A command encoded by <see cref="KvCommand"/>.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    /// <param name="waitsForLeader">True to wait until the deadline even if an election has long been overdue.</param>
+    /// <param name="waitsForLeader">True to wait until the deadline even if the cluster has been without a leader for long.</param>
     public ValueTask<WriteOutcome> WriteAsync(
         ReadOnlyMemory<byte> command, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
     {
@@ -127,8 +127,8 @@ public sealed class Replica
         return new ValueTask<WriteOutcome>(new WriteOutcome(WriteCertainty.NotApplied, refusal, default));
     }
 
-    /// <summary>Completes once <see cref="View"/> includes everything that any node had answered before the call, so that reading it is linearizable.
-    /// All waiting reads share one confirmation.</summary>
+    /// <summary>Completes once <see cref="View"/> includes every write that any node acknowledged before the call, so that reading it is linearizable. All
+    /// waiting reads share one ReadIndex.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
     public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
         => EnqueueRead(revision: 0, deadlineMs, resumeOn, waitsForLeader);
@@ -153,15 +153,15 @@ public sealed class Replica
     }
 
     /// <summary>Captures the applied state at its current index. The caller must dispose of it.</summary>
-    /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many callers are asking.</returns>
+    /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many requests are queued.</returns>
     public ValueTask<CapturedState?> CaptureAsync()
     {
         CaptureInput capture = new(new TaskCompletionSource<CapturedState?>(TaskCreationOptions.RunContinuationsAsynchronously));
         return _inputs.TryAdd(capture) ? new ValueTask<CapturedState?>(capture.Completion.Task) : ValueTask.FromResult<CapturedState?>(null);
     }
 
-    /// <summary>Changes the cluster's members through the leader, wherever it is. Completes when the change is committed and the configuration is no longer
-    /// joint. If another change is in progress, this one waits for it until <paramref name="deadlineMs"/>.</summary>
+    /// <summary>Changes the cluster's members through the leader. Completes when the change is committed and the configuration is no longer joint. If another
+    /// change is in progress, this one waits for it until <paramref name="deadlineMs"/>.</summary>
     public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs) => SubmitAdminAction(new ChangeMembership(change), deadlineMs);
 
     /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
@@ -176,9 +176,9 @@ public sealed class Replica
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
     public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairState(member, trusts), deadlineMs);
 
-    /// <summary>Receives a complete frame from a peer, and decodes and checks it on the calling thread. The node keeps the memory. Each connection
-    /// may use one thread at a time.</summary>
-    /// <returns>What is wrong with the frame, in which case the connection must be closed; or null.</returns>
+    /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node keeps the memory. Calls for one connection must not
+    /// overlap.</summary>
+    /// <returns>Null if the frame is valid. Otherwise the error, and the connection must be closed.</returns>
     public string? Receive(NodeId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
         string? error = _decoder.TryDecode(from, channel, frame, out Message? message) ?? CheckCommands(message);
@@ -197,18 +197,17 @@ public sealed class Replica
         return null;
     }
 
-    /// <summary>Tells the node that the process is short of memory, or no longer is. While it is short, a leader refuses puts, forwarded ones included
-    /// (<see cref="RefusalReason.LowOnMemory"/>), and accepts everything else. A follower changes nothing, because it cannot refuse committed entries. Call
-    /// this only when the response changes.</summary>
+    /// <summary>Reports whether the process is low on memory; call it only when that changes. While memory is low, a leader refuses puts, including forwarded
+    /// ones (<see cref="RefusalReason.LowOnMemory"/>). A follower is not affected, because it cannot refuse committed entries.</summary>
     public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryReport(isLow));
 
-    /// <summary>A connection to a peer was opened, perhaps again.</summary>
+    /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
     public void PeerConnected(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: true));
 
-    /// <summary>A connection to a peer was lost, with everything queued on it.</summary>
+    /// <summary>Reports that a connection to a peer was lost, with everything queued on it.</summary>
     public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: false));
 
-    /// <summary>The log writer has finished a request.</summary>
+    /// <summary>Reports that the log writer has finished a request.</summary>
     public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogFinished(completion));
 
     /// <summary>Refuses new requests from now on. Pending ones are still finished.</summary>
@@ -217,14 +216,14 @@ public sealed class Replica
     /// <summary>Waits until there is input or the time is up. Event loop only.</summary>
     public bool WaitForInput(int timeoutMs) => _inputs.Wait(timeoutMs, forReads: !_loop.IsReadIndexPending);
 
-    /// <summary>True if the last run left entries to apply, so that the next run should not wait for input. Event loop only.</summary>
+    /// <summary>True if entries are left to apply, so that the next iteration should not wait for input. Event loop only.</summary>
     public bool HasWork => _loop.HasWork;
 
-    /// <summary>Handles every queued input and its consequences. Applies committed entries for a few milliseconds, and leaves the rest to the next runs. Event
-    /// loop only.</summary>
+    /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
+    /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">Read again once the inputs are taken. If the thread stood still in between, a renewal would otherwise be dated before it was sent.
-    /// Null if no time passes during a run.</param>
+    /// <param name="clock">Read again after the inputs are taken. Otherwise, if the thread was paused in between, a lease renewal could be dated before it was
+    /// sent. Null if no time passes during an iteration.</param>
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost data that it had confirmed: the node must stop (exit code 3).</exception>
@@ -239,7 +238,7 @@ public sealed class Replica
     /// <summary>The state machine, for simulations in which applying takes time.</summary>
     internal KvStore? Store => _loop.Store;
 
-    /// <summary>The consensus core, for simulations that check its invariants between two runs.</summary>
+    /// <summary>The Raft core, for simulations that check its invariants between iterations.</summary>
     internal RaftNode Core { get; }
 
     /// <summary>The node's limits, for simulations.</summary>
@@ -251,13 +250,13 @@ public sealed class Replica
     /// <summary>The load of the event loop's own queues and tables. Event loop only.</summary>
     internal LoopLoad LoopLoad => _loop.Load;
 
-    /// <summary>The proposals of a background job that a test runs itself, between two iterations. Event loop only.</summary>
+    /// <summary>Creates a proposer for a background job that a test runs between iterations. Event loop only.</summary>
     internal JobProposer CreateProposer() => _loop.CreateProposer();
 
-    /// <summary>Ends <see cref="WaitForInput"/>, now and in future.</summary>
+    /// <summary>Makes current and future calls of <see cref="WaitForInput"/> return at once.</summary>
     internal void EndWaiting() => _inputs.Stop();
 
-    /// <summary>Tells all waiting callers that the node has stopped. The event loop thread's last act.</summary>
+    /// <summary>Fails all pending requests, because the node has stopped. The event loop calls this last.</summary>
     internal void AbandonWaiters() => _loop.Stop();
 
     private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ResumeOn resumeOn, bool waitsForLeader = false)
@@ -285,7 +284,7 @@ public sealed class Replica
             ? input.Completion.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
     }
 
-    /// <summary>What a node can say about the cluster after it has stopped, or while it is overloaded.</summary>
+    /// <summary>The cluster according to the last published status, for when the node has stopped or is overloaded.</summary>
     private ClusterView LastView()
     {
         NodeStatus status = Status;
@@ -294,7 +293,7 @@ public sealed class Replica
         return new ClusterView(FromLeader: false, status.Leader, status.Term, status.CommitIndex, members);
     }
 
-    // Refuse a command that cannot be applied here: once committed, it would stop every node.
+    // Refuse an invalid command before it is proposed: once committed, it would stop every node.
     private static string? CheckCommands(Message? message)
     {
         if (message is ForwardRequest request)

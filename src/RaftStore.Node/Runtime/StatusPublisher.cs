@@ -29,7 +29,6 @@ internal sealed class StatusPublisher
         _status = Make();
     }
 
-    /// <summary>The latest status.</summary>
     public NodeStatus Status => _status;
 
     /// <summary>Publishes a new record if anything has changed.</summary>

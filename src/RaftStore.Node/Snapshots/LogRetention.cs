@@ -34,7 +34,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// <summary>Drops the log up to an entry that a durable snapshot covers, except for what a follower needs.</summary>
     public void Purge(long coveredIndex) => log.Purge(coveredIndex, NeededAfter());
 
-    /// <summary>Drops what was kept for a follower as soon as it has it, without waiting for the next snapshot.</summary>
+    /// <summary>Releases retained log segments as soon as the followers have them, without waiting for the next snapshot.</summary>
     public void ReleaseWhenDue(long coveredIndex)
     {
         if (context.NowMs < _nextReleaseMs || log.BaseIndex >= coveredIndex)

@@ -32,8 +32,8 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     /// <summary>Sends a follower a snapshot, because the log on disk no longer has the entries that it needs.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Handles a member's request for this leader's state. The member repeats it if nothing arrives. A transfer that is in progress starts again, from
-    /// where the member says.</summary>
+    /// <summary>Handles a member's request for this leader's state. The member repeats it if nothing arrives; a transfer in progress then resumes at the
+    /// member's offset.</summary>
     private void Handle(StateRequest request)
     {
         bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);

@@ -13,8 +13,8 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    /// <summary>A snapshot is useful only if it ends in this entry or a later one. This state will get as far by itself, and a file older than the newest one
-    /// on disk would be deleted at once.</summary>
+    /// <summary>The lowest index at which a snapshot is useful. The state reaches lower indexes by itself, and a file older than the newest one would be
+    /// deleted at once.</summary>
     public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
 
     public override void Register(InputRouter inputs)
@@ -33,7 +33,7 @@ internal sealed class SnapshotInstaller(
     {
         scheduler.RecordLatest(received.Metadata);
 
-        // A node that leads by now has all of it in its log, and needs its state.
+        // A node that has become leader has all these entries in its log, and must keep its state.
         if (!context.IsLeader && context.Core.InstallSnapshot(received.Metadata))
         {
             Load(received.Metadata);
@@ -45,8 +45,8 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    /// <summary>Replaces this node's wrong state with a snapshot of the leader's, which reaches at least as far. Nothing else changes, except as
-    /// usual if the snapshot reaches beyond the commit index.</summary>
+    /// <summary>Replaces this node's corrupt state with the leader's snapshot, which reaches at least as far. The log changes only if the snapshot is beyond
+    /// the commit index.</summary>
     public void Replace(SnapshotReceived received)
     {
         SnapshotMetadata snapshot = received.Metadata;

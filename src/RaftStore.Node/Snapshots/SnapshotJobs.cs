@@ -10,16 +10,15 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Write this state to a snapshot file.</summary>
 /// <param name="Reader">The state, captured in constant time. The saver disposes of it.</param>
 /// <param name="Metadata">Describes the state; the length is not known yet.</param>
-/// <param name="Space">What it takes from the disk, and what it frees.</param>
+/// <param name="Space">The disk space that the snapshot takes and frees.</param>
 internal sealed record SaveJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Space);
 
 /// <summary>Send the newest snapshot to a follower.</summary>
-/// <param name="Peer">The follower.</param>
 /// <param name="Term">The term in which this node leads.</param>
-/// <param name="MinIndex">An older snapshot is of no use to the follower.</param>
+/// <param name="MinIndex">The lowest index at which a snapshot is useful to the follower.</param>
 internal sealed record SendJob(NodeId Peer, long Term, long MinIndex);
 
-/// <summary>A follower has said how much of the file it has.</summary>
+/// <summary>A follower has acknowledged an offset in the snapshot file.</summary>
 internal sealed record ChunkAcknowledged(InstallSnapshotResponse Response);
 
 /// <summary>The snapshot connection to a follower was reopened, so everything in flight is lost.</summary>
@@ -32,7 +31,7 @@ internal sealed record CancelSends;
 internal sealed record CancelOldSends;
 
 /// <summary>Store a chunk that the core has accepted, or that belongs to the repair of a quarantined node.</summary>
-/// <param name="Replaces">True if the snapshot may replace one up to the same entry, because that is known to be wrong.</param>
+/// <param name="Replaces">True if the snapshot may replace one at the same index, because that one is corrupt.</param>
 internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
 
 /// <summary>Mark this node as quarantined.</summary>
@@ -64,7 +63,7 @@ internal sealed record SendEnded(NodeId Peer, long Term, bool IsInstalled);
 /// <param name="IsChecking">True while the complete snapshot is being checked.</param>
 internal sealed record ReceiveProgress(NodeId Sender, long Term, EntryId LastIncluded, long NextOffsetBytes, bool IsChecking);
 
-/// <summary>The disk has no room for a snapshot from another node.</summary>
+/// <summary>The disk has no space for an incoming snapshot.</summary>
 /// <param name="NeededBytes">How much it needs.</param>
 internal sealed record SnapshotNeedsSpace(long NeededBytes);
 

@@ -23,7 +23,6 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     /// <summary>Frees the old state's memory at once; may be null.</summary>
     public Action? Reclaim { get; set; }
 
-    /// <summary>Starts loading.</summary>
     public void Begin(LoadJob job)
     {
         job.Dropped?.Dispose();

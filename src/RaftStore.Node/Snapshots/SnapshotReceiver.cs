@@ -35,7 +35,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 
         if (!job.Replaces && chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
         {
-            // Repeated while the snapshot is being checked. The sender is told once it is installed.
+            // A duplicate of a snapshot that is already complete. The sender is acknowledged once it is installed.
             return;
         }
 
@@ -84,7 +84,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
-            // Dropped. When the sender repeats its last byte, it learns that nothing is left here.
+            // The file is dropped. The sender learns that from the response to its next probe.
         }
     }
 

@@ -13,7 +13,6 @@ internal sealed class SnapshotScan(SnapshotFileReader reader, KvSnapshotLoader l
     /// <summary>Bytes of content read so far.</summary>
     public long DoneBytes { get; private set; }
 
-    /// <summary>The loader that receives the content.</summary>
     public KvSnapshotLoader Loader { get; } = loader;
 
     /// <summary>Reads the next piece.</summary>
@@ -38,6 +37,5 @@ internal sealed class SnapshotScan(SnapshotFileReader reader, KvSnapshotLoader l
         return false;
     }
 
-    /// <summary>Closes the file.</summary>
     public void Close() => reader.Dispose();
 }

@@ -73,9 +73,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>The last entry in the newest durable snapshot; 0 if there is none.</summary>
     public long LatestIndex { get; private set; }
 
-    /// <summary>True if a snapshot is due: the log has grown long enough (it stays within twice the snapshot's length) or is slow to replay,
-    /// the newest snapshot is of no use, or the disk is full or soon will be. Then a new snapshot after deletions frees the log and the old
-    /// one.</summary>
+    /// <summary>True if a snapshot is due: the log is long or slow to replay, the newest snapshot or the log is damaged, or the disk is nearly full. On a full
+    /// disk, a new snapshot after deletions frees the log and the old snapshot.</summary>
     public bool IsDue => (_isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk
             || _log.LengthBytes > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes) || IsSlowToReplay)
         && _saving is null && _applier.Last.Index > LatestIndex && (_context.NowMs >= _notBeforeMs || HasShrunk);
@@ -90,8 +89,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if so much was deleted since the last attempt that the next one is worth it at once.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False in a node that joined, until it has applied an entry with the members. The members it was told when it joined belong to a later
-    /// entry, and must not be in a snapshot of this one.</summary>
+    /// <summary>False on a node that joined, until it has applied a configuration entry. The members that it was given when it joined belong to a later entry,
+    /// and must not be in an earlier snapshot.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -124,8 +123,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Takes a snapshot if one is due. Never takes one of a state that is known to be wrong, because it would replace the log, which is
-    /// right.</summary>
+    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because its snapshot would replace the correct log.</summary>
     public override void EndIteration()
     {
         if (_context.Divergence is null && IsDue && KnowsMembers)
@@ -159,7 +157,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         return _saving?.Metadata.LastIncluded.Index;
     }
 
-    /// <summary>Records a snapshot from another node, which is durable under its final name.</summary>
+    /// <summary>Records a snapshot that is durable under its final name.</summary>
     /// <param name="replaces">True if it counts as the newest one even if the previous one reached just as far.</param>
     public void RecordLatest(SnapshotMetadata metadata, bool replaces = false)
     {
@@ -194,7 +192,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         _notBeforeMs = _context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
         if (canReleaseLog)
         {
-            // The log kept for followers may have used up the space. They can get a snapshot instead, but without one of its own, this node's log only grows.
+            // The log retained for followers may have used up the space. They can get a snapshot instead, but without a new one this node's log only grows.
             _log.Release(LatestIndex, long.MaxValue);
         }
     }
@@ -240,10 +238,10 @@ internal sealed class SnapshotScheduler : LoopComponent
         _worker.Enqueue(_saving);
     }
 
-    /// <summary>The room for a snapshot of the present state, if it takes this many bytes.</summary>
+    /// <summary>The disk space for a snapshot of this size.</summary>
     private SnapshotSpace SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
-    // Meanwhile a follower may have needed a newer snapshot. Then that one is still being written.
+    // A follower may have needed a newer snapshot meanwhile, which is then still being written.
     private void Ended(SnapshotMetadata metadata)
     {
         _saving = _saving?.Metadata.LastIncluded == metadata.LastIncluded ? null : _saving;

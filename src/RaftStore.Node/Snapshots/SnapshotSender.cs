@@ -5,35 +5,37 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>The transfer of one snapshot to one follower, with a window of chunks. It resumes where the follower says. Snapshot thread only.</summary>
-/// <remarks>After a silence, the sender asks how far the follower is: it sends the last byte again. An open connection loses nothing and keeps the order, so
-/// the response tells whether everything before that byte has arrived. For example, if the follower has 3 MiB of the 4 MiB that were sent before the request,
-/// then the fourth was lost, and is sent again.</remarks>
+/// <summary>Sends one snapshot to one follower, with a window of chunks. It resumes at the offset that the follower acknowledges. Snapshot thread
+/// only.</summary>
+/// <remarks>After a silence, the sender probes the follower by sending the last byte again. An open connection is reliable and ordered, so the response shows
+/// whether everything before that byte has arrived. For example, if the follower has 3 MiB of the 4 MiB sent before the probe, the fourth was lost and is
+/// resent.</remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
     /// <summary>Chunks in flight: enough to keep the follower's disk busy during a round trip.</summary>
     private const int WindowChunks = 4;
 
-    /// <summary>After this much silence the follower is asked for its progress. A request costs a few hundred bytes.</summary>
+    /// <summary>The follower is probed after this much silence. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>Each further request waits twice as long, up to this. It also bounds how late the sender hears that the snapshot is installed.</summary>
+    /// <summary>The delay doubles with each probe, up to this. It also bounds how late the sender learns that the snapshot is installed.</summary>
     private const long MaxProbeMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If it is alive, the core will ask for a snapshot again.</summary>
     private const long SilentMs = 30_000;
 
-    /// <summary>It also stops sending to one that answers but makes no progress for this long. Loading the largest snapshot takes less.</summary>
+    /// <summary>The leader also stops sending to a follower that responds but makes no progress for this long. Loading the largest snapshot takes
+    /// less.</summary>
     private const long StuckMs = 600_000;
 
-    // For each request without a response: what had been sent before it.
+    // For each probe without a response: the offset that had been sent before it.
     private readonly Queue<long> _probes = new();
 
     private long _nextOffset;
     private long _ackedOffset;
     private long _heldOffset;
 
-    // The most that the follower has ever had of the file. If it drops a part and receives it again, that does not count as progress.
+    // The highest offset that the follower ever acknowledged. Receiving a dropped part again does not count as progress.
     private long _maxHeldOffset;
     private long _lastAckMs = nowMs;
     private long _lastProgressMs = nowMs;
@@ -59,7 +61,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The length of the next chunk in bytes.</summary>
     public int NextBytes => _isProbing ? 1 : (int)Math.Min(chunkBytes, LengthBytes - _nextOffset);
 
-    /// <summary>True if a request is due, or the window has room for another chunk.</summary>
+    /// <summary>True if a probe is due, or the window allows another chunk.</summary>
     public bool CanSend => _isProbing || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
 
     /// <summary>True if the follower dropped the complete snapshot, because it was damaged on the way, on its disk, or here.</summary>
@@ -74,7 +76,6 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>True if the follower has installed it, or does not need it.</summary>
     public bool IsInstalled => _heldOffset == LengthBytes && !_isChecking;
 
-    /// <summary>The progress of the transfer.</summary>
     public SnapshotTransfer Progress => new(_heldOffset, LengthBytes);
 
     private long LengthBytes => File.Metadata.LengthBytes;
@@ -118,13 +119,12 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // On a slow link, a request is answered while later chunks are still on their way. Answers to chunks from before the last repetition still arrive after
-        // it.
+        // On a slow link, a probe's response arrives while later chunks are in flight. Responses to chunks from before the last resend also still arrive.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }
 
-    /// <summary>Sends lost parts again, and asks after a silence.</summary>
+    /// <summary>Resends lost parts, and probes after a silence.</summary>
     public void Tick(long nowMs)
     {
         if (_isLost)
@@ -138,7 +138,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
         }
     }
 
-    /// <summary>Continues from where the follower is; it may have had to start again.</summary>
+    /// <summary>Continues from the follower's acknowledged offset, which may have gone back to 0.</summary>
     public void Resend(long nowMs)
     {
         _heldOffset = _ackedOffset;

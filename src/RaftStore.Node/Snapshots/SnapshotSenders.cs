@@ -29,7 +29,6 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         _sends.Add(new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs));
     }
 
-    /// <summary>Handles a follower's response.</summary>
     public void Handle(InstallSnapshotResponse response, long nowMs)
     {
         int index = _sends.FindIndex(send => send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded);

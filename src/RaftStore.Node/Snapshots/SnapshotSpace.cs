@@ -18,7 +18,7 @@ internal sealed class SnapshotSpace(long stateBytes, long givenBackBytes)
         set => Volatile.Write(ref _writtenBytes, value);
     }
 
-    /// <summary>True to write without a rate limit, because the snapshot keeps dropped versions in memory that is short. Set by the event loop.</summary>
+    /// <summary>True to write without a rate limit, because memory is low and the snapshot pins dropped versions. Set by the event loop.</summary>
     public bool IsUrgent
     {
         get => Volatile.Read(ref field);

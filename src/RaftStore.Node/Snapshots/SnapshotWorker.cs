@@ -5,8 +5,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Does the event loop's slow work, one job at a time: writes and sends snapshots, assembles and loads received ones, and writes the mark of a
-/// quarantine. In production it has its own thread; in a simulation, the simulator calls it.</summary>
+/// <summary>Does slow I/O for the event loop, one job at a time: writes, sends, receives and loads snapshots, and writes the quarantine mark. In production it
+/// has its own thread; in a simulation, the simulator calls it.</summary>
 public sealed class SnapshotWorker
 {
     /// <summary>Maximum number of chunks that may wait to be written. Further ones are dropped, and the sender repeats them.</summary>
@@ -27,7 +27,7 @@ public sealed class SnapshotWorker
     private bool _isWoken;
     private bool _isStopped;
 
-    // Whether a job can continue by itself, as of the last run. Other threads read it under the gate.
+    // Whether a job can continue without new input, as of the last run. Other threads read it under the lock.
     private bool _hasJob;
 
     internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs)
@@ -95,7 +95,7 @@ public sealed class SnapshotWorker
         }
     }
 
-    /// <summary>Ends every wait, now and in future.</summary>
+    /// <summary>Makes current and future waits return at once.</summary>
     public void Stop()
     {
         lock (_gate)
@@ -107,7 +107,8 @@ public sealed class SnapshotWorker
 
     /// <summary>Does the next piece of work: at most one chunk, or writing one snapshot.</summary>
     /// <returns>True if anything was done.</returns>
-    /// <exception cref="StorageException">The disk failed, and not because it is full, or a snapshot on it is damaged: the node must stop.</exception>
+    /// <exception cref="StorageException">The disk failed for a reason other than lack of space, or a snapshot on it is damaged: the node must
+    /// stop.</exception>
     public bool RunOnce(long nowMs)
     {
         object? job = NextJob();
@@ -147,7 +148,7 @@ public sealed class SnapshotWorker
         }
     }
 
-    /// <summary>Checks again what is waiting for a response or for its rate, because time has passed.</summary>
+    /// <summary>Wakes the worker to check its timeouts and its rate limit.</summary>
     internal void Wake()
     {
         lock (_gate)
@@ -236,7 +237,7 @@ public sealed class SnapshotWorker
                 _inputs.AddEvent(new QuarantineUnmarked());
                 break;
             default:
-                throw new NotSupportedException($"Unknown order {job.GetType().Name}.");
+                throw new NotSupportedException($"Unknown job {job.GetType().Name}.");
         }
     }
 

@@ -44,7 +44,7 @@ internal sealed class Applier
     private long _appliedUs;
     private long _nextReaderCheckMs;
 
-    // True until the iteration knows that a snapshot has become visible.
+    // True from the installation of a snapshot until Apply has reported it.
     private bool _isReplaced;
 
     // The last entry of the finished batches, visible or not, and its batch's cluster time.
@@ -83,12 +83,12 @@ internal sealed class Applier
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
     public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(0, IsMemoryShort) == true);
 
-    /// <summary>True if the store nearly takes all the memory that it may.</summary>
+    /// <summary>True if the store is close to its memory limit.</summary>
     public bool IsMemoryShort => _store?.MemoryBytes > _context.Options.MaxStoreBytes / 16 * 15;
 
     private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
 
-    /// <summary>Writes wait while dropped versions fill the memory. Only the node's own snapshot can keep those for long.</summary>
+    /// <summary>Applying waits while dropped versions fill the memory. Only the node's own snapshot can pin them for long.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
     /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Readers see a batch as a whole, before any of its writers gets a
@@ -109,7 +109,7 @@ internal sealed class Applier
         long startUs = _microseconds();
         long endUs = startUs + SliceUs;
 
-        // Show a batch that took more than one iteration as soon as it is finished, because the next one may take several too.
+        // Publish a batch that took more than one iteration as soon as it is finished, because the next one may take several too.
         bool isOverdue = _batch is not null;
         for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs);)
         {
@@ -144,7 +144,7 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // An earlier snapshot may be dropped again before any iteration has shown it.
+        // An earlier snapshot may be dropped again before any iteration has reported it.
         _isReplaced = false;
 
         // Cancels all reads that still use it. They run on their own threads.
@@ -154,7 +154,7 @@ internal sealed class Applier
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. It must reach further than the dropped one, or as far if that was wrong.</summary>
+    /// <summary>Installs the state of a snapshot. It must reach further than the dropped state, or equally far if that state was corrupt.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");

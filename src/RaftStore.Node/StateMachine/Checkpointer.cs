@@ -11,7 +11,7 @@ internal sealed class Checkpointer(LoopContext context, Applier applier, LogWrit
 
     public override void Tick()
     {
-        // A state that is known to be wrong is no measure for a replay.
+        // Record no checkpoint for a corrupt state: a correct replay would not match it.
         Checkpoint current = context.Divergence is null && applier.Store is { } store ? new Checkpoint(applier.Last, store.Current.HashValue) : default;
         if (current != _last)
         {

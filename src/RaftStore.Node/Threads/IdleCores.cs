@@ -3,7 +3,8 @@ using System.Globalization;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Measures how many cores are idle. Tells <see cref="IProcessTuning"/> four times a second, and <see cref="InlinePolicy"/> once.</summary>
+/// <summary>Samples the number of idle cores. It reports to <see cref="IProcessTuning"/> four times a second, and to <see cref="InlinePolicy"/> once a
+/// second.</summary>
 internal sealed class IdleCores : IDisposable
 {
     private const int IntervalMs = 250;
@@ -24,7 +25,6 @@ internal sealed class IdleCores : IDisposable
     private double _elapsedSeconds;
     private int _samples;
 
-    /// <summary>Starts measuring.</summary>
     /// <param name="policy">Told once a second.</param>
     /// <param name="requests">Returns the number of pending requests; called on the thread pool.</param>
     public IdleCores(InlinePolicy policy, Func<int> requests, IProcessTuning? tuning)

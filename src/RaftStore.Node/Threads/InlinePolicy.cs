@@ -2,20 +2,19 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Decides what the event loop's thread does in addition to the event loop: write the log, and run callers' continuations. Waking another thread costs
-/// more than either, unless syncs are slow, or the event loop's thread is busy while other cores are idle. Any thread may use it, unless a member says
-/// otherwise.</summary>
+/// <summary>Decides whether log writes and callers' continuations run inline on the event loop's thread. That is cheaper than waking another thread, unless
+/// syncs are slow, or the loop's thread is busy while other cores are idle. Thread-safe, unless marked otherwise.</summary>
 internal sealed class InlinePolicy
 {
     /// <summary>A write that takes longer than this delays the event loop by more than waking another thread costs.</summary>
     private const long SlowMicroseconds = 4000;
 
-    /// <summary>Below this, the event loop's thread writes again. The gap between the two keeps it from switching back and forth.</summary>
+    /// <summary>Below this, writes run inline again. The gap between the two thresholds prevents flapping.</summary>
     private const long QuickMicroseconds = 1500;
 
     private const double FullShare = 0.8;
 
-    /// <summary>Less than half of <see cref="FullShare"/>, because this thread is less busy once it has handed over some of its work.</summary>
+    /// <summary>Less than half of <see cref="FullShare"/>, because the loop's thread is less busy once work is offloaded.</summary>
     private const double LightShare = 0.35;
 
     private long _averageMicroseconds;
@@ -41,7 +40,7 @@ internal sealed class InlinePolicy
     /// <summary>Records how long the event loop or a write was busy.</summary>
     public void Worked(long microseconds) => Interlocked.Add(ref _workedMicroseconds, microseconds);
 
-    /// <summary>Decides again, based on what happened since the last call. One thread.</summary>
+    /// <summary>Updates the decision from the load since the last call. Not thread-safe.</summary>
     /// <param name="microseconds">The time since the last call.</param>
     /// <param name="idleCores">How many cores were idle in that time.</param>
     public void Update(long microseconds, double idleCores)

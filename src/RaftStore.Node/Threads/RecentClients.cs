@@ -1,13 +1,13 @@
 namespace RaftStore.Node.Threads;
 
-/// <summary>Counts the connections that were busy lately, so that <see cref="IProcessTuning"/> notices a load of stale reads. Any thread.</summary>
+/// <summary>Counts recently active client connections, so that <see cref="IProcessTuning"/> notices a load of stale reads. Thread-safe.</summary>
 public sealed class RecentClients
 {
     private int _period = 1;
     private int _count;
 
-    /// <summary>Something has arrived on a connection.</summary>
-    /// <param name="last">Belongs to the connection; 0 at first.</param>
+    /// <summary>Records that data has arrived on a connection.</summary>
+    /// <param name="last">Per-connection state, initially 0.</param>
     public void Note(ref int last)
     {
         int period = Volatile.Read(ref _period);
@@ -18,8 +18,8 @@ public sealed class RecentClients
         }
     }
 
-    /// <summary>Begins to count anew.</summary>
-    /// <returns>The connections since the last call.</returns>
+    /// <summary>Starts a new counting period.</summary>
+    /// <returns>The number of connections that were active since the last call.</returns>
     internal int Take()
     {
         Interlocked.Increment(ref _period);

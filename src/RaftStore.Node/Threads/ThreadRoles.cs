@@ -101,7 +101,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Assigns no more work, except for a log that was offered before.</summary>
+    /// <summary>Stops assigning roles. A log role that was already offered is still assigned.</summary>
     public void End()
     {
         lock (_gate)
@@ -145,12 +145,12 @@ internal sealed class ThreadRoles(Func<long> nowMs)
 /// <summary>The job of one of a node's two main threads.</summary>
 internal enum ThreadRole
 {
-    /// <summary>Nothing more: the node is stopping.</summary>
+    /// <summary>The node is stopping, and the thread should end.</summary>
     None,
 
-    /// <summary>It runs the event loop.</summary>
+    /// <summary>The thread runs the event loop.</summary>
     EventLoop,
 
-    /// <summary>It writes the log.</summary>
+    /// <summary>The thread writes the log.</summary>
     Log,
 }

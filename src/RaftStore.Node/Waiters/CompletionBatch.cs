@@ -17,8 +17,8 @@ internal enum ResumeMode
     NoneInline,
 }
 
-/// <summary>Collects the callers that an iteration of the event loop has answered, and lets them continue after it, on the event loop's thread or on the thread
-/// pool. One work item for the pool serves many callers. Event loop only.</summary>
+/// <summary>Collects the requests that an iteration has completed, and then runs their continuations, inline or on the thread pool. One work item serves many
+/// callers. Event loop only.</summary>
 internal sealed class CompletionBatch
 {
     /// <summary>How long callers may run on the event loop's thread after an iteration. The rest go to the thread pool.</summary>
@@ -40,7 +40,7 @@ internal sealed class CompletionBatch
     /// <summary>Work items passed to the thread pool so far.</summary>
     public long WorkItemCount { get; private set; }
 
-    /// <summary>Callers answered so far.</summary>
+    /// <summary>Requests completed so far.</summary>
     public long ResultCount { get; private set; }
 
     /// <summary>Adds a result, which its caller gets at the next <see cref="Dispatch"/>.</summary>

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Waiters;
 
-/// <summary>Anything that waits for the event loop until a deadline. Lists, the table of writes and the deadline wheel link waiters through fields of this
-/// class, so they allocate nothing. The event loop owns it from the input queue until it is finished.</summary>
+/// <summary>A request that waits in the event loop until a deadline. Lists, the write table and the timer wheel link waiters through these fields, so they
+/// allocate nothing. The event loop owns a waiter from the input queue until it completes.</summary>
 internal abstract class Waiter
 {
     /// <summary>When it times out, on the event loop's clock in milliseconds.</summary>
@@ -10,7 +10,7 @@ internal abstract class Waiter
     /// <summary>The thread on which its caller continues.</summary>
     public ResumeOn ResumeOn { get; set; }
 
-    /// <summary>True if it waits until its deadline even when no leader is in sight.</summary>
+    /// <summary>True to wait until the deadline even if the cluster has been without a leader for long.</summary>
     public bool WaitsForLeader { get; set; }
 
     /// <summary>Its slot in the wheel; -1 if it is in none.</summary>

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 
 namespace RaftStore.Node.Waiters;
 
-/// <summary>Waiters for reuse.</summary>
+/// <summary>A pool of reusable waiters. Thread-safe.</summary>
 /// <param name="make">Makes a new waiter for this pool.</param>
 internal sealed class WaiterPool<T>(Func<WaiterPool<T>, T> make)
     where T : class

@@ -9,23 +9,22 @@ internal enum WriteStage : byte
     /// <summary>Not proposed or forwarded yet. If the caller stops waiting now, it was certainly not applied.</summary>
     Waiting,
 
-    /// <summary>It is in this node's log.</summary>
+    /// <summary>The write is in this node's log.</summary>
     Proposed,
 
     /// <summary>The entry at its index is applied, so its outcome is known; readers will see it in a moment.</summary>
     Applied,
 
-    /// <summary>It was sent to the leader.</summary>
+    /// <summary>The write was sent to the leader.</summary>
     Forwarded,
 
-    /// <summary>The leader has applied it, but this node has not yet.</summary>
+    /// <summary>The leader has applied the write, but this node has not yet.</summary>
     Committed,
 }
 
 /// <summary>A write, from a caller on this node or from a node that forwarded it.</summary>
 internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompletion<WriteOutcome>
 {
-    /// <summary>The encoded command.</summary>
     public ReadOnlyMemory<byte> Command { get; set; }
 
     /// <summary>Bytes that count against the input queue's limit; 0 once they no longer do.</summary>
@@ -54,7 +53,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>The next in the same chain of <see cref="WriteTable"/>.</summary>
     public WriteWaiter? TableNext { get; set; }
 
-    /// <summary>The response that it gets once the state that it changed is published.</summary>
+    /// <summary>The outcome to deliver once the write is visible to readers.</summary>
     public WriteOutcome Outcome { get; set; }
 
     public bool IsLocal => Origin.IsNone;

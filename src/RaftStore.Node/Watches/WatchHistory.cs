@@ -16,9 +16,9 @@ public static class WatchHistory
     /// <summary>Reads the messages after a revision.</summary>
     /// <param name="after">At least the revision before the reader's first change.</param>
     /// <param name="into">An empty list that receives the messages.</param>
-    /// <param name="maxBytes">The most <see cref="WatchMessage.MemoryBytes"/> of all messages.</param>
-    /// <returns>The revision up to which nothing is missing now. If the first message does not fit, also the bytes that it needs; otherwise 0.</returns>
-    /// <exception cref="RevisionCompactedException">The reader has lost these changes.</exception>
+    /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
+    /// <returns>The revision up to which the changes were read. If the first message does not fit, also the bytes that it needs; otherwise 0.</returns>
+    /// <exception cref="RevisionCompactedException">The changes were compacted.</exception>
     public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
     {
         WatchMessage message = new(after);

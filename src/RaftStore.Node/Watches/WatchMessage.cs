@@ -4,22 +4,22 @@ using RaftStore.Kv.Reads;
 
 namespace RaftStore.Node.Watches;
 
-/// <summary>One change of a key, copied once for all watches that report it alike.</summary>
+/// <summary>One change of a key. It is copied out of the store once, and shared by the watches that report it.</summary>
 /// <param name="Item">The new version. After a deletion it has no value, and its version is 0.</param>
 /// <param name="Previous">What was replaced or deleted, if the watch wants it and there was anything.</param>
 public sealed record WatchedChange(KvItem Item, KvItem? Previous)
 {
-    /// <summary>What a change takes in memory besides two copies of its keys and values, roughly, in bytes.</summary>
+    /// <summary>The estimated memory of a change beyond two copies of its keys and values, in bytes.</summary>
     private const int OverheadBytes = 320;
 
-    /// <summary>Its encoding for etcd's API, once a watch has made that.</summary>
+    /// <summary>The cached encoding for etcd's API; null until a watch has encoded the change.</summary>
     public byte[]? Encoded { get; set; }
 
     /// <summary>Bytes of its keys and values.</summary>
     public long Bytes => (long)Item.Key.Length + Item.Value.Length + (Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
 
-    /// <summary>What changes take in memory with their encodings, roughly, in bytes.</summary>
-    /// <param name="bytes">Their keys and values.</param>
+    /// <summary>The estimated memory of changes with their encodings, in bytes.</summary>
+    /// <param name="bytes">The total length of their keys and values.</param>
     public static long MemoryOf(long count, long bytes) => (count * OverheadBytes) + (2 * bytes);
 
     /// <summary>Copies a change out of the store.</summary>
@@ -34,7 +34,7 @@ public sealed class WatchMessage(long revision)
     private readonly Lock _gate = new();
     private Task<byte[]>? _encoded;
 
-    /// <summary>The revision.</summary>
+    /// <summary>The store revision at which the changes were made.</summary>
     public long Revision => revision;
 
     /// <summary>Its changes, in the order in which they were made.</summary>
@@ -43,7 +43,7 @@ public sealed class WatchMessage(long revision)
     /// <summary>Bytes of its keys and values.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>What it takes in memory, roughly, in bytes.</summary>
+    /// <summary>The estimated memory of the message with its encodings, in bytes.</summary>
     public long MemoryBytes => WatchedChange.MemoryOf(_changes.Count, Bytes);
 
     /// <summary>Adds a change. Only before the message is published.</summary>

@@ -6,7 +6,7 @@ namespace RaftStore.Node.Watches;
 /// <summary>What a watch reports. Watches with equal queries share their work.</summary>
 public sealed class WatchQuery(KeyRange keys)
 {
-    /// <summary>The keys.</summary>
+    /// <summary>The key range to watch.</summary>
     public KeyRange Keys => keys;
 
     /// <summary>False to leave out puts.</summary>

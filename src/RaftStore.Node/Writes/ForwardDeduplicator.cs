@@ -5,16 +5,16 @@ namespace RaftStore.Node.Writes;
 /// <summary>What a leader knows about an incoming forwarded command.</summary>
 internal enum ForwardVerdict
 {
-    /// <summary>It is the first copy.</summary>
+    /// <summary>This is the first copy.</summary>
     New,
 
-    /// <summary>Another copy came before, or may have, so it must not be answered.</summary>
+    /// <summary>Another copy may have arrived before, so this one must get no response.</summary>
     MaybeDuplicate,
 }
 
-/// <summary>Accepts each forwarded command only once. Connections deliver nothing twice, but the promise that a write is applied at most once must not depend
-/// on that. Each command names the term whose leader it is for. The gate remembers the commands of the last terms that this run of the node has led. For any
-/// other term it gives no response: "not applied" might be right for a second copy but wrong for the first. Event loop only.</summary>
+/// <summary>Accepts each forwarded command only once, so that at-most-once does not depend on the transport. Each command names the term whose leader it is
+/// for. Commands are remembered for the last terms that this run of the node has led. Commands for any other term get no response: "not applied" might be true
+/// for a duplicate but false for the original. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
     /// <summary>How many ids below a sender's newest one are remembered: far more than can overtake each other on the way.</summary>
@@ -23,13 +23,13 @@ internal sealed class ForwardDeduplicator
     /// <summary>How many terms are remembered. A sender that is further behind gets no response and times out.</summary>
     private const int MaxTerms = 4;
 
-    /// <summary>Maximum number of runs of other members to remember, over all these terms. Each takes 8 KiB.</summary>
+    /// <summary>The maximum number of senders to remember over all these terms. A restarted member counts as a new sender. Each takes 8 KiB.</summary>
     public const int MaxSenders = 128;
 
     private readonly List<long> _terms = [];
     private readonly List<Sender> _senders = [];
 
-    /// <summary>How many runs of members are remembered now.</summary>
+    /// <summary>The number of remembered senders.</summary>
     public int SenderCount => _senders.Count;
 
     /// <summary>Starts remembering commands for that term, because this node leads it.</summary>

@@ -6,15 +6,13 @@ namespace RaftStore.Node.Writes;
 
 /// <summary>The leader's side of forwarding. Accepts each write from another member once, and only as leader of the term that it is meant for; refuses all
 /// others. Event loop only.</summary>
-/// <param name="context">The state that all loop components share.</param>
-/// <param name="pool">Provides the waiters.</param>
 /// <param name="responder">Sends the refusals.</param>
 /// <param name="accept">Receives the writes to propose.</param>
 internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter> pool, ForwardResponder responder, Action<WriteWaiter> accept)
 {
     private readonly ForwardDeduplicator _deduplicator = new();
 
-    /// <summary>Runs of members whose writes are remembered.</summary>
+    /// <summary>The number of senders whose writes are remembered for deduplication.</summary>
     public int RememberedSenders => _deduplicator.SenderCount;
 
     /// <summary>The outcome to report to the member that forwarded a write.</summary>
@@ -54,7 +52,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         }
     }
 
-    /// <summary>Repeats responses that another member is missing.</summary>
+    /// <summary>Resends responses that another member is missing.</summary>
     public void Handle(ForwardQuery query)
     {
         if (!context.Core.Knows(query.From))
@@ -66,7 +64,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         {
             if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))
             {
-                // An earlier run of this node led that term. Nobody knows any more what it did with the command.
+                // An earlier run of this node led that term, so the outcome is lost.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
             else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == ForwardVerdict.New)

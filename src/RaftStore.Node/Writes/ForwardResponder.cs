@@ -11,8 +11,8 @@ namespace RaftStore.Node.Writes;
 /// asks for it again. Event loop only.</summary>
 internal sealed class ForwardResponder(LoopContext context)
 {
-    /// <summary>How many bytes to encode in one iteration. Small requests can have gigabytes of results, and the event loop must go on to send heartbeats. No
-    /// connection would take so much at once anyway.</summary>
+    /// <summary>The maximum bytes to encode in one iteration. Small requests can have gigabytes of results, which would delay heartbeats and exceed any
+    /// connection's queue.</summary>
     private const int MaxBytesPerIteration = 64 << 20;
 
     private readonly List<PeerResponses> _peers = [];
@@ -43,11 +43,11 @@ internal sealed class ForwardResponder(LoopContext context)
     /// <summary>The response to a member's write; null if none is known.</summary>
     public ForwardedResult? Find(NodeId to, ulong id) => PeerOf(to).Recent.Find(id);
 
-    /// <summary>Stores a response without sending it, for when the member asks.</summary>
+    /// <summary>Caches a response without sending it, for a later query.</summary>
     public void Remember(NodeId to, in ForwardedResult response) => PeerOf(to).Recent.Add(response);
 
-    /// <summary>Sends the known responses to the writes that a member asks about. They go over the heartbeats' channel, because the other one may be broken or
-    /// full. But "unknown" must not overtake the real response, which may only be slow.</summary>
+    /// <summary>Resends the cached responses that a member queries. They use the control channel, because the bulk channel may be broken or full. "Unknown"
+    /// stays on the bulk channel, so that it cannot overtake a real response that is only slow.</summary>
     public void Resend(ForwardQuery query)
     {
         RecentResponses recent = PeerOf(query.From).Recent;
@@ -66,7 +66,7 @@ internal sealed class ForwardResponder(LoopContext context)
         static bool IsUnknown(ForwardedResult response) => response.Outcome == ForwardOutcome.Unknown;
     }
 
-    /// <summary>Sends everything collected. What cannot be sent is lost until the member asks for it.</summary>
+    /// <summary>Sends all collected responses. A member queries those that get lost.</summary>
     public void Flush()
     {
         _iterationBytes = 0;

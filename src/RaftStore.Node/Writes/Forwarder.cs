@@ -9,13 +9,13 @@ using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Forwards writes to the leader and remembers them until it answers. A write is sent to a leader only once. It is sent again only after that leader
-/// refused it, or if it certainly never left. Many writes share a frame, which <see cref="PeerRpc"/> does not support. Event loop only.</summary>
+/// <summary>Forwards writes to the leader, many per frame, and tracks them until it responds. A write is sent again only if the leader refused it, or if it was
+/// certainly not sent. Event loop only.</summary>
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read here shows it.</remarks>
 internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteFinisher finish)
 {
-    /// <summary>How many heartbeat intervals to wait for responses from a former leader. If it is alive and hears from the new leader, it answers within one or
-    /// two.</summary>
+    /// <summary>How many heartbeat intervals to wait for responses from a former leader. If it is alive and hears from the new leader, it responds within one
+    /// or two.</summary>
     private const int LateHeartbeats = 5;
 
     /// <summary>A response is overdue after this many heartbeat intervals. Most arrive within one.</summary>
@@ -31,7 +31,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
 
     private long OverdueMs => (long)OverdueHeartbeats * context.Options.Raft.HeartbeatIntervalMs;
 
-    /// <summary>Writes that the leader has not answered, or that this node has not applied.</summary>
+    /// <summary>Writes that have no response yet, or that this node has not applied.</summary>
     public int Count => _pending.Count + _committed.Count;
 
     /// <summary>Forwards all waiting writes if there is a leader.</summary>
@@ -53,7 +53,6 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    /// <summary>Handles the leader's responses.</summary>
     public void Handle(ForwardResponse response)
     {
         context.Core.LearnCommit(response, response.AppliedIndex);
@@ -63,7 +62,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             {
                 if (IsOverdue(write))
                 {
-                    // More responses may be lost than one request could list.
+                    // More responses may be lost than one query can list.
                     _nextQueryMs = context.NowMs;
                 }
 
@@ -75,10 +74,10 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         FinishApplied();
     }
 
-    /// <summary>Gives their results to the callers whose writes are applied here.</summary>
+    /// <summary>Completes the writes that this node has now applied.</summary>
     public void FinishApplied() => FinishCommitted(context.Core.AppliedIndex);
 
-    /// <summary>Handles a lost or new connection: what could not be sent may be sent now.</summary>
+    /// <summary>Handles a lost or reopened connection to a peer.</summary>
     public void Handle(PeerChange change)
     {
         if (change is { Channel: PeerChannel.Bulk, IsConnected: true })
@@ -107,7 +106,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    /// <summary>Asks for overdue responses, and stops waiting for those that will probably never come.</summary>
+    /// <summary>Queries overdue responses, and gives up on those from former leaders.</summary>
     public void Tick()
     {
         if (_followed != (context.Core.Leader, context.Core.Term))
@@ -120,7 +119,6 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         QueryOverdue();
     }
 
-    /// <summary>Forgets a write.</summary>
     public void Remove(WriteWaiter write)
     {
         if (write.Stage == WriteStage.Committed)
@@ -153,7 +151,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // A former leader that does not respond hangs or is cut off. Its writes may have been applied, or may still be. Tell their callers now instead of at their
+    // A former leader that does not respond is hung or partitioned, so the outcome of its writes is unknown. Tell the callers now instead of at their
     // deadlines.
     private void GiveUpFormerLeaders()
     {
@@ -169,7 +167,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // Answers can be lost when a connection is replaced, and the leader may not notice. If the writes are merely slow, it does not respond this request.
+    // Responses can be lost when a connection is replaced, and the leader may not notice. If the writes are merely slow, the leader ignores the query.
     private void QueryOverdue()
     {
         if (context.NowMs < _nextQueryMs || _pending.First is not { } oldest || !IsOverdue(oldest))

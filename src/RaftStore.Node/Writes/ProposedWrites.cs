@@ -6,7 +6,6 @@ using RaftStore.Raft;
 namespace RaftStore.Node.Writes;
 
 /// <summary>Writes whose entries are in this node's log, until readers see their effect and their callers have a response. Event loop only.</summary>
-/// <param name="context">The state that all loop components share.</param>
 /// <param name="retry">Receives writes of local callers that were certainly not applied, to try them again.</param>
 /// <param name="finish">Ends a write that is no longer in any list.</param>
 internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)
@@ -17,7 +16,6 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     // Applied, but not visible to readers yet.
     private readonly List<WriteWaiter> _applied = [];
 
-    /// <summary>The number of writes.</summary>
     public int Count => _inLog.Count + _applied.Count;
 
     /// <summary>Adds a proposed write. Its entry has that index, and the term stored in the write.</summary>
@@ -44,7 +42,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         }
     }
 
-    /// <summary>Answers the applied writes, because readers can now see them.</summary>
+    /// <summary>Completes the applied writes, which readers can now see.</summary>
     public void StatePublished()
     {
         foreach (WriteWaiter write in _applied)
@@ -114,5 +112,5 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     }
 }
 
-/// <summary>Ends a write that is no longer in any list by answering its caller, or the member that forwarded it.</summary>
+/// <summary>Completes a write that is no longer in any list, for its local caller or for the member that forwarded it.</summary>
 internal delegate void WriteFinisher(WriteWaiter write, WriteOutcome outcome);

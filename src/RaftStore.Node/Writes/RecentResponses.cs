@@ -17,7 +17,6 @@ internal sealed class RecentResponses
 
     public RecentResponses() => Array.Fill(_responses, Unknown(ulong.MaxValue));
 
-    /// <summary>Stores a response.</summary>
     public void Add(in ForwardedResult response)
     {
         ref ForwardedResult slot = ref _responses[response.Id % MaxResponses];
@@ -37,7 +36,7 @@ internal sealed class RecentResponses
             return held;
         }
 
-        // A later write has taken its place. This one was answered long ago, or thousands have overtaken it; "unknown" is right in both cases.
+        // A later write has taken the slot. This one completed long ago, or thousands have overtaken it; "unknown" is correct in both cases.
         return IsLater(held.Id, id) ? Unknown(id) : null;
     }
 

@@ -5,8 +5,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Decides for each write that this leader is about to propose whether there is room for it: in memory, on its own disk, and on the disks of a
-/// majority. Event loop only.</summary>
+/// <summary>Admission control on the leader: a write is proposed only if it fits in memory, on this node's disk, and on the disks of a majority. Event loop
+/// only.</summary>
 internal sealed class WriteAdmission(LoopContext context, LogState log)
 {
     private long _bytesLeft;
@@ -16,13 +16,13 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <summary>Starts a new proposal.</summary>
     public void Begin()
     {
-        // The others can commit without this node's disk, so what waits for it is limited too. Large values count twice there.
+        // The followers can commit without this node's disk, so its pending writes are limited too. PendingBytes counts large values twice.
         _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;
     }
 
-    /// <summary>Reserves room for one more write.</summary>
+    /// <summary>Reserves capacity for one more write.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the write must be refused; null if it only has to wait for the disk.</returns>
     public RefusalReason? TryAdmit(WriteWaiter write)
     {
@@ -50,7 +50,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
-            // If others have room, this leader is about to hand over to one of them. The node that forwarded a write should not send it again at once.
+            // If others have capacity, this leader is about to transfer leadership to one of them. A node that forwarded the write should not retry at once.
             bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority && !context.Core.Configuration.IsSoleVoter(context.Self);
             return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
         }

@@ -6,8 +6,8 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Handles every write on this node. It proposes them if this node leads, and forwards them if another node does. If there is no leader, they wait
-/// until their deadline, or until the wait is hopeless. A write is retried only if it was certainly not applied. Event loop only.</summary>
+/// <summary>The write path: proposes writes if this node leads, and forwards them if another node does. Without a leader, writes wait until their deadline or
+/// until the <see cref="LeaderlessTimer"/> expires. A write is retried only if it was certainly not applied. Event loop only.</summary>
 internal sealed class WritePath : LoopComponent
 {
     private readonly LoopContext _context;
@@ -42,7 +42,7 @@ internal sealed class WritePath : LoopComponent
     /// <summary>Unfinished writes, whether waiting, in the log, or with the leader.</summary>
     public int Count => _waiting.Count + Proposed.Count + _forwarder.Count;
 
-    /// <summary>Runs of members whose forwarded writes are remembered.</summary>
+    /// <summary>The number of senders whose forwarded writes are remembered for deduplication.</summary>
     public int RememberedSenders => _forwardHandler.RememberedSenders;
 
     public override void Register(InputRouter inputs)
@@ -201,7 +201,7 @@ internal sealed class WritePath : LoopComponent
         _candidates.Clear();
     }
 
-    // An expensive command ends its batch. Only between batches do writes become visible, and is memory reclaimed.
+    // An expensive command ends its batch, because writes become visible and memory is reclaimed only between batches.
     private int CountForOneProposal(int first)
     {
         int last = first;
@@ -213,7 +213,7 @@ internal sealed class WritePath : LoopComponent
         return last - first + 1;
     }
 
-    /// <summary>Takes the waiting writes for which there is room, in order of arrival. Those that only have to wait for the disk keep waiting.</summary>
+    /// <summary>Takes the waiting writes that are admitted, in order of arrival. Those that only have to wait for the disk stay queued.</summary>
     private void Gather()
     {
         _admission.Begin();

@@ -47,7 +47,7 @@ public sealed class PeerDiscoveryTests
         world.Run(steps: 1000, node => [.. world.Names, "n9"]);
 
         Assert.All(world.Nodes, node => Assert.Equal(DiscoveryAction.Wait, node.Last!.Action));
-        Assert.Contains("n9:1 does not answer", world.Nodes[0].Last!.Detail, StringComparison.Ordinal);
+        Assert.Contains("n9:1 does not respond", world.Nodes[0].Last!.Detail, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class PeerDiscoveryTests
     [Theory]
     [InlineData("n2", 3, "n2", "two nodes call themselves n2")]
     [InlineData("n1", 3, "n3", "two nodes call themselves n1")]
-    [InlineData("n2", 5, "n3", "n2 (n2:1) expects 5 founders, but this node expects 3")]
+    [InlineData("n2", 5, "n3", "n2 (n2:1) expects 5 initial members, but this node expects 3")]
     public void Search_DuplicateNameOrOtherNumber_FoundsNothing(string second, int expect, string third, string said)
     {
         PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 3);
@@ -110,7 +110,7 @@ public sealed class PeerDiscoveryTests
         Assert.Contains("n5:1", search.AddressesToProbe(["n2:1"]));
         DiscoveryStep step = search.CompleteRound([second, new ProbeResult("n5:1", null, "no answer in time")], ["n2:1"], "", 0);
         Assert.Equal(DiscoveryAction.Wait, step.Action);
-        Assert.StartsWith("found 2 of 2: n1 (n1:1), n2 (n2:1); n5:1 does not answer", step.Detail, StringComparison.Ordinal);
+        Assert.StartsWith("found 2 of 2: n1 (n1:1), n2 (n2:1); n5:1 does not respond", step.Detail, StringComparison.Ordinal);
 
         search.AddressesToProbe(["n2:1"]);
         Assert.Equal(DiscoveryAction.Join, search.CompleteRound([second, member], ["n2:1"], "", 0).Action);
