@@ -2,7 +2,7 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
 
-namespace RaftStore.Node.Tests.Formation;
+namespace RaftStore.Node.Tests.Bootstrap;
 
 public sealed class BootstrapCodecTests
 {
@@ -55,7 +55,7 @@ public sealed class BootstrapCodecTests
     }
 
     [Fact]
-    public void Codec_TooManyFoundersOrTooLongNames_AreRefused()
+    public void Codec_TooManyInitialMembersOrTooLongNames_AreRefused()
     {
         BootstrapStatus crowd = Sample with
         {

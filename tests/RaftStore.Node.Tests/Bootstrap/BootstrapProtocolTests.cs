@@ -2,16 +2,16 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
-using Machine = RaftStore.Node.Tests.Formation.FormationWorld.Machine;
+using Machine = RaftStore.Node.Tests.Bootstrap.BootstrapWorld.Machine;
 
-namespace RaftStore.Node.Tests.Formation;
+namespace RaftStore.Node.Tests.Bootstrap;
 
 public sealed class BootstrapProtocolTests
 {
     [Fact]
-    public void Founder_Alone_FormsAtOnce()
+    public void InitialMember_Alone_FormsAtOnce()
     {
-        FormationWorld world = new(initialMembers: 1, seed: 1);
+        BootstrapWorld world = new(initialMembers: 1, seed: 1);
         Machine only = world.Machines[0];
         world.Start(only);
 
@@ -27,9 +27,9 @@ public sealed class BootstrapProtocolTests
 
     [Theory]
     [MemberData(nameof(OrdersOfThree))]
-    public void Founders_StartedInAnyOrder_FormOneCluster(int first, int second, int third)
+    public void InitialMembers_StartedInAnyOrder_FormOneCluster(int first, int second, int third)
     {
-        FormationWorld world = new(initialMembers: 3, seed: 2);
+        BootstrapWorld world = new(initialMembers: 3, seed: 2);
         foreach (int place in new[] { first, second, third })
         {
             Assert.Empty(world.EverFormed);
@@ -44,9 +44,9 @@ public sealed class BootstrapProtocolTests
     public static TheoryData<int, int, int> OrdersOfThree => new() { { 0, 1, 2 }, { 0, 2, 1 }, { 1, 0, 2 }, { 1, 2, 0 }, { 2, 0, 1 }, { 2, 1, 0 } };
 
     [Fact]
-    public void Founders_OneMissing_WriteNothingAndNameIt()
+    public void InitialMembers_OneMissing_WriteNothingAndNameIt()
     {
-        FormationWorld world = new(initialMembers: 3, seed: 3);
+        BootstrapWorld world = new(initialMembers: 3, seed: 3);
         world.Start(world["n1"]);
         world.Start(world["n2"]);
         Rounds(world, 10);
@@ -58,9 +58,9 @@ public sealed class BootstrapProtocolTests
     }
 
     [Fact]
-    public void Founders_TwoNeverMet_WriteNothingAndNameThem()
+    public void InitialMembers_TwoNeverMet_WriteNothingAndNameThem()
     {
-        FormationWorld world = new(initialMembers: 3, seed: 4);
+        BootstrapWorld world = new(initialMembers: 3, seed: 4);
         StartAll(world);
         for (int i = 0; i < 10; i++)
         {
@@ -79,9 +79,9 @@ public sealed class BootstrapProtocolTests
     [Theory]
     [InlineData("n2=host2:9999", "n1 lists n2=host2:7500, but n2 lists n2=host2:9999")]
     [InlineData("n4=host4:7500", "n2 lists n4=host4:7500, which n1 does not list")]
-    public void Founders_ListsDiffer_WaitAndSayHow(string change, string expected)
+    public void InitialMembers_ListsDiffer_WaitAndSayHow(string change, string expected)
     {
-        FormationWorld world = new(initialMembers: 3, seed: 5);
+        BootstrapWorld world = new(initialMembers: 3, seed: 5);
         string[] parts = change.Split('=');
         world["n2"].List = InitialCluster.Create(world.InitialMembers.Voters
             .Where(member => member.Name != parts[0])
@@ -100,9 +100,9 @@ public sealed class BootstrapProtocolTests
     }
 
     [Fact]
-    public void Founder_NotOnTheOthersList_IsShownTheirList()
+    public void InitialMember_NotOnTheOthersList_IsShownTheirList()
     {
-        FormationWorld world = new(initialMembers: 3, seed: 6);
+        BootstrapWorld world = new(initialMembers: 3, seed: 6);
         Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
         BootstrapProtocol stranger = new("n4", longer, identity: null, world.Draw);
         world.Start(world["n1"]);
@@ -115,11 +115,11 @@ public sealed class BootstrapProtocolTests
     }
 
     [Fact]
-    public void EmptyFounder_MeetsFormedClusterWithItsName_Stops()
+    public void EmptyInitialMember_MeetsFormedClusterWithItsName_Stops()
     {
-        FormationWorld world = Formed(initialMembers: 3, seed: 7);
+        BootstrapWorld world = Formed(initialMembers: 3, seed: 7);
         ClusterId cluster = world["n1"].Disk!.Cluster;
-        FormationWorld.Wipe(world["n2"]);
+        BootstrapWorld.Wipe(world["n2"]);
         world.Start(world["n2"]);
         Rounds(world, 3);
 
@@ -130,12 +130,12 @@ public sealed class BootstrapProtocolTests
     }
 
     [Fact]
-    public void FormingFounder_MeetsFormedClusterOfAnotherIdWithItsName_Stops()
+    public void FormingInitialMember_MeetsFormedClusterOfAnotherIdWithItsName_Stops()
     {
-        FormationWorld world = Formed(initialMembers: 3, seed: 15);
+        BootstrapWorld world = Formed(initialMembers: 3, seed: 15);
         ClusterId formed = world["n1"].Disk!.Cluster;
         NodeIdentity unfinished = world["n3"].Disk! with { Cluster = new ClusterId(formed.Value ^ 1), State = BootstrapPhase.Forming };
-        FormationWorld.Wipe(world["n3"]);
+        BootstrapWorld.Wipe(world["n3"]);
         world["n3"].Disk = unfinished;
         world.Start(world["n3"]);
         Rounds(world, 3);
@@ -146,9 +146,9 @@ public sealed class BootstrapProtocolTests
     }
 
     [Fact]
-    public void Founder_OldStatusArrivesLate_IsIgnored()
+    public void InitialMember_OldStatusArrivesLate_IsIgnored()
     {
-        FormationWorld world = new(initialMembers: 3, seed: 16);
+        BootstrapWorld world = new(initialMembers: 3, seed: 16);
         StartAll(world);
         Rounds(world, 1);
         BootstrapStatus earlier = world["n2"].Protocol!.StatusFor("n3") with { Met = [] };
@@ -162,8 +162,8 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void EmptyCoordinator_MeetsFormedClusterWithItsName_Stops()
     {
-        FormationWorld world = Formed(initialMembers: 3, seed: 8);
-        FormationWorld.Wipe(world["n1"]);
+        BootstrapWorld world = Formed(initialMembers: 3, seed: 8);
+        BootstrapWorld.Wipe(world["n1"]);
         world.Start(world["n1"]);
         Rounds(world, 3);
 
@@ -174,7 +174,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void EmptyNode_MeetsFormedClusterWithoutItsName_Waits()
     {
-        FormationWorld world = Formed(initialMembers: 3, seed: 9);
+        BootstrapWorld world = Formed(initialMembers: 3, seed: 9);
         Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
         BootstrapProtocol newcomer = new("n4", longer, identity: null, world.Draw);
         for (int i = 0; i < 3; i++)
@@ -189,14 +189,14 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Coordinator_WipedAfterOthersConfirmed_FormsANewCluster()
     {
-        FormationWorld world = new(initialMembers: 3, seed: 10);
+        BootstrapWorld world = new(initialMembers: 3, seed: 10);
         StartAll(world);
         RoundsUntil(world, () => world["n2"].Disk is not null && world["n3"].Disk is not null, stopBefore: machine => machine.Name == "n1"
             && machine.Disk is not null);
         ClusterId abandoned = world["n2"].Disk!.Cluster;
         Assert.Empty(world.EverFormed);
 
-        FormationWorld.Wipe(world["n1"]);
+        BootstrapWorld.Wipe(world["n1"]);
         world.Start(world["n1"]);
         Rounds(world, 10);
 
@@ -205,14 +205,14 @@ public sealed class BootstrapProtocolTests
     }
 
     [Fact]
-    public void FormingFounder_HearsProposalFromAnEarlierRun_IgnoresIt()
+    public void FormingInitialMember_HearsProposalFromAnEarlierRun_IgnoresIt()
     {
-        FormationWorld world = new(initialMembers: 3, seed: 11);
+        BootstrapWorld world = new(initialMembers: 3, seed: 11);
         StartAll(world);
         RoundsUntil(world, () => world["n2"].Disk is not null, stopBefore: machine => machine.Name == "n1" && machine.Disk is not null);
         BootstrapStatus late = world["n1"].Protocol!.StatusFor("n2");
         BootstrapStatus lateFormed = late with { IsFormed = true, Sequence = late.Sequence + 1 };
-        FormationWorld.Wipe(world["n1"]);
+        BootstrapWorld.Wipe(world["n1"]);
         world.Start(world["n1"]);
         Rounds(world, 10);
         NodeIdentity identity = world["n2"].Disk!;
@@ -231,7 +231,7 @@ public sealed class BootstrapProtocolTests
     [InlineData("n1")]
     [InlineData("n2")]
     [InlineData("n3")]
-    public void Founder_CrashesAtEachStep_OnlyDelaysFormation(string name)
+    public void InitialMember_CrashesAtEachStep_OnlyDelaysBootstrap(string name)
     {
         int steps = 0;
         while (true)
@@ -239,7 +239,7 @@ public sealed class BootstrapProtocolTests
             bool reached = false;
             foreach (bool writeReachedDisk in new[] { false, true })
             {
-                FormationWorld world = new(initialMembers: 3, seed: 12);
+                BootstrapWorld world = new(initialMembers: 3, seed: 12);
                 StartAll(world);
                 reached |= RunWithCrash(world, name, crashAt: steps, writeReachedDisk);
                 Rounds(world, 12);
@@ -260,7 +260,7 @@ public sealed class BootstrapProtocolTests
     [Fact]
     public void Coordinator_RestartedAfterAllConfirmed_TellsTheOthers()
     {
-        FormationWorld world = new(initialMembers: 3, seed: 13);
+        BootstrapWorld world = new(initialMembers: 3, seed: 13);
         StartAll(world);
         RoundsUntil(world, () => world["n1"].IsFormed, stopBefore: _ => false);
         world.Crash(world["n1"], writeReachedDisk: true);
@@ -276,9 +276,9 @@ public sealed class BootstrapProtocolTests
     }
 
     [Fact]
-    public void FormingFounders_GivenALongerList_DrawAnotherId()
+    public void FormingInitialMembers_GivenALongerList_PickAnotherId()
     {
-        FormationWorld world = new(initialMembers: 4, seed: 14);
+        BootstrapWorld world = new(initialMembers: 4, seed: 14);
         Configuration shorter = InitialCluster.Create(world.InitialMembers.Voters.Take(3).Select(member => (member.Name, member.PeerAddress)));
         foreach (Machine machine in world.Machines.Take(3))
         {
@@ -299,7 +299,7 @@ public sealed class BootstrapProtocolTests
         Assert.Equal(4, world["n4"].Disk!.InitialMembers.Voters.Length);
     }
 
-    private static bool RunWithCrash(FormationWorld world, string name, int crashAt, bool writeReachedDisk)
+    private static bool RunWithCrash(BootstrapWorld world, string name, int crashAt, bool writeReachedDisk)
     {
         int step = 0;
         for (int round = 0; round < 6; round++)
@@ -330,16 +330,16 @@ public sealed class BootstrapProtocolTests
         return false;
     }
 
-    private static FormationWorld Formed(int initialMembers, int seed)
+    private static BootstrapWorld Formed(int initialMembers, int seed)
     {
-        FormationWorld world = new(initialMembers, seed);
+        BootstrapWorld world = new(initialMembers, seed);
         StartAll(world);
         Rounds(world, 10);
         AssertAllFormedTogether(world);
         return world;
     }
 
-    private static void StartAll(FormationWorld world)
+    private static void StartAll(BootstrapWorld world)
     {
         foreach (Machine machine in world.Machines)
         {
@@ -347,7 +347,7 @@ public sealed class BootstrapProtocolTests
         }
     }
 
-    private static void Rounds(FormationWorld world, int count)
+    private static void Rounds(BootstrapWorld world, int count)
     {
         for (int i = 0; i < count; i++)
         {
@@ -356,7 +356,7 @@ public sealed class BootstrapProtocolTests
     }
 
     /// <summary>Continues message by message until a condition holds. A node that has stopped writes nothing more.</summary>
-    private static void RoundsUntil(FormationWorld world, Func<bool> holds, Func<Machine, bool> stopBefore)
+    private static void RoundsUntil(BootstrapWorld world, Func<bool> holds, Func<Machine, bool> stopBefore)
     {
         for (int round = 0; round < 20; round++)
         {
@@ -381,7 +381,7 @@ public sealed class BootstrapProtocolTests
         Assert.Fail("the state that the test needs was never reached");
     }
 
-    private static void AssertAllFormedTogether(FormationWorld world)
+    private static void AssertAllFormedTogether(BootstrapWorld world)
     {
         Assert.All(world.Machines, machine => Assert.True(machine.IsFormed, $"{machine.Name} is not formed"));
         Assert.Single(world.Machines.Select(machine => machine.Disk!.Cluster).Distinct());

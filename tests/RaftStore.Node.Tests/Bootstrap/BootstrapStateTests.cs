@@ -3,7 +3,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
 
-namespace RaftStore.Node.Tests.Formation;
+namespace RaftStore.Node.Tests.Bootstrap;
 
 public sealed class BootstrapStateTests
 {
@@ -13,7 +13,7 @@ public sealed class BootstrapStateTests
     private static readonly DiscoveryStep Release = new(DiscoveryAction.Release, "", null);
 
     [Fact]
-    public void Course_EmptyNodeSearching_ReportsItsListAndNumber()
+    public void State_EmptyNodeDiscovering_ReportsItsListAndNumber()
     {
         BootstrapState course = new(Self, Search(), identity: null, given: null);
 
@@ -24,7 +24,7 @@ public sealed class BootstrapStateTests
     }
 
     [Fact]
-    public void Course_ReleasedBeforeDurable_MayFoundAnotherList()
+    public void State_ReleasedBeforeDurable_MayBootstrapAnotherList()
     {
         BootstrapState course = new(Self, Search(), identity: null, given: null);
 
@@ -39,7 +39,7 @@ public sealed class BootstrapStateTests
     }
 
     [Fact]
-    public void Course_ReleasedAfterDurable_KeepsItsList()
+    public void State_ReleasedAfterDurable_KeepsItsList()
     {
         PeerDiscovery search = Search();
         BootstrapState course = new(Self, search, identity: null, given: null);
@@ -56,7 +56,7 @@ public sealed class BootstrapStateTests
     }
 
     [Fact]
-    public void Course_DurableListAtStart_IsKept()
+    public void State_DurableListAtStart_IsKept()
     {
         PeerDiscovery search = Search();
         BootstrapState course = new(Self, search, Forming(), given: null);
@@ -69,7 +69,7 @@ public sealed class BootstrapStateTests
     }
 
     [Fact]
-    public void Founders_BeforeFormed_AreTheConfiguredList()
+    public void InitialMembers_BeforeFormed_AreTheConfiguredList()
     {
         Configuration other = InitialCluster.Create([("n1", "n1:1"), ("n4", "n4:1")]);
 
@@ -78,7 +78,7 @@ public sealed class BootstrapStateTests
     }
 
     [Fact]
-    public void Course_Joining_AsksOnceWithItsInstance()
+    public void State_Joining_AsksOnceWithItsInstance()
     {
         BootstrapState course = new(Self, Search(), identity: null, given: null);
         DiscoveryStep join = new(DiscoveryAction.Join, "", null, ["http://n2"]);
@@ -92,7 +92,7 @@ public sealed class BootstrapStateTests
     }
 
     [Fact]
-    public void Course_Over_ReportsTheMember()
+    public void State_Over_ReportsTheMember()
     {
         BootstrapState course = new(Self, Search(), Forming() with { State = BootstrapPhase.Formed }, given: null);
 

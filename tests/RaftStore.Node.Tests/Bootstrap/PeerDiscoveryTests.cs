@@ -2,15 +2,15 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
-namespace RaftStore.Node.Tests.Formation;
+namespace RaftStore.Node.Tests.Bootstrap;
 
 [Trait("Speed", "Slow")]
 public sealed class PeerDiscoveryTests
 {
     [Fact]
-    public void Search_ThreeNodes_AgreeOnOneList()
+    public void Discovery_ThreeNodes_AgreeOnOneList()
     {
-        SearchWorld world = new(seed: 1, expect: 3, nodes: 3);
+        DiscoveryWorld world = new(seed: 1, expect: 3, nodes: 3);
 
         world.RunUntilSettled(node => world.Names);
 
@@ -18,9 +18,9 @@ public sealed class PeerDiscoveryTests
     }
 
     [Fact]
-    public void Search_MoreThanExpected_FirstNamesFound()
+    public void Discovery_MoreThanExpected_FirstNamesBootstrap()
     {
-        SearchWorld world = new(seed: 2, expect: 3, nodes: 5);
+        DiscoveryWorld world = new(seed: 2, expect: 3, nodes: 5);
 
         world.RunUntilSettled(node => world.Names);
 
@@ -29,9 +29,9 @@ public sealed class PeerDiscoveryTests
     }
 
     [Fact]
-    public void Search_TooFew_WaitsAndNamesThem()
+    public void Discovery_TooFew_WaitsAndNamesThem()
     {
-        SearchWorld world = new(seed: 3, expect: 3, nodes: 2);
+        DiscoveryWorld world = new(seed: 3, expect: 3, nodes: 2);
 
         world.Run(steps: 500, node => world.Names);
 
@@ -40,9 +40,9 @@ public sealed class PeerDiscoveryTests
     }
 
     [Fact]
-    public void Search_ListedNodeSilent_FoundsNothing()
+    public void Discovery_ListedNodeSilent_BootstrapsNothing()
     {
-        SearchWorld world = new(seed: 4, expect: 3, nodes: 3);
+        DiscoveryWorld world = new(seed: 4, expect: 3, nodes: 3);
 
         world.Run(steps: 1000, node => [.. world.Names, "n9"]);
 
@@ -51,7 +51,7 @@ public sealed class PeerDiscoveryTests
     }
 
     [Fact]
-    public void Search_FormedClusterAnswers_IsJoined()
+    public void Discovery_FormedClusterResponds_IsJoined()
     {
         PeerDiscovery search = new("n4", "n4:1", life: 4, expect: 3);
         PeerInfo member = Sighting("n1", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n1" };
@@ -62,7 +62,7 @@ public sealed class PeerDiscoveryTests
     }
 
     [Fact]
-    public void Search_NodesOfTwoClusters_JoinsNeither()
+    public void Discovery_NodesOfTwoClusters_JoinsNeither()
     {
         PeerDiscovery search = new("n4", "n4:1", life: 4, expect: 0);
 
@@ -79,7 +79,7 @@ public sealed class PeerDiscoveryTests
     [InlineData("n2", 3, "n2", "two nodes call themselves n2")]
     [InlineData("n1", 3, "n3", "two nodes call themselves n1")]
     [InlineData("n2", 5, "n3", "n2 (n2:1) expects 5 initial members, but this node expects 3")]
-    public void Search_DuplicateNameOrOtherNumber_FoundsNothing(string second, int expect, string third, string said)
+    public void Discovery_DuplicateNameOrOtherNumber_BootstrapsNothing(string second, int expect, string third, string said)
     {
         PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 3);
         ProbeResult[] answers =
@@ -97,7 +97,7 @@ public sealed class PeerDiscoveryTests
 
     // Its formation cannot end at once, and by then DNS no longer lists the members.
     [Fact]
-    public void Search_FirmButFormedClusterAnswers_JoinsIt()
+    public void Discovery_FirmButFormedClusterResponds_JoinsIt()
     {
         PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 2);
         Configuration choice = InitialCluster.Create([("n1", "n1:1"), ("n2", "n2:1")]);
@@ -117,7 +117,7 @@ public sealed class PeerDiscoveryTests
     }
 
     [Fact]
-    public void Search_WithoutExpectation_NeverFounds()
+    public void Discovery_WithoutExpectation_NeverBootstraps()
     {
         PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 0);
 
@@ -129,7 +129,7 @@ public sealed class PeerDiscoveryTests
     }
 
     [Fact]
-    public void Search_AskedDuringARound_HearsTheAskerFirst()
+    public void Discovery_ProbedDuringARound_ProbesTheSenderFirst()
     {
         PeerDiscovery search = new("n2", "n2:1", life: 2, expect: 2);
         Configuration choice = InitialCluster.Create([("n2", "n2:1"), ("n3", "n3:1")]);
@@ -150,12 +150,12 @@ public sealed class PeerDiscoveryTests
     [InlineData(2, 5)]
     [InlineData(1, 3)]
     [InlineData(3, 4)]
-    public void Search_AnyDnsAnswers_NeverFoundTwoClusters(int expect, int nodes)
+    public void Discovery_AnyDnsResponses_NeverBootstrapTwoClusters(int expect, int nodes)
     {
         int single = 0;
         for (int seed = 0; seed < 200; seed++)
         {
-            SearchWorld world = new(seed, expect, nodes);
+            DiscoveryWorld world = new(seed, expect, nodes);
             world.Run(steps: 400, world.ShowSome);
             world.Run(steps: 4000, node => world.Names);
 

@@ -19,7 +19,7 @@ public sealed class HandshakeRulesTests
     [InlineData(PeerChannel.Control)]
     [InlineData(PeerChannel.Bulk)]
     [InlineData(PeerChannel.Snapshot)]
-    public void Hello_ToTheRightMember_IsAccepted(PeerChannel channel)
+    public void Request_ToTheRightMember_IsAccepted(PeerChannel channel)
     {
         HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, channel);
 
@@ -50,7 +50,7 @@ public sealed class HandshakeRulesTests
 
     [Theory]
     [MemberData(nameof(Misfits))]
-    public void Hello_Wrong_IsRefusedWithReason(string refusal, string misfit)
+    public void Request_Wrong_IsRefusedWithReason(string refusal, string misfit)
     {
         HandshakeRequest request = Spoil(HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
 
@@ -65,7 +65,7 @@ public sealed class HandshakeRulesTests
 
     // It may have been added by entries that this node does not have yet. A sender that knows the cluster's id and this node's id is probably a member.
     [Fact]
-    public void Hello_OfANewMemberNotKnownYet_IsAccepted()
+    public void Request_OfANewMemberNotKnownYet_IsAccepted()
     {
         HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
             PeerChannel.Control);
@@ -75,7 +75,7 @@ public sealed class HandshakeRulesTests
     }
 
     [Fact]
-    public void Hello_OfARemovedMember_IsRefusedAsRemoved()
+    public void Request_OfARemovedMember_IsRefusedAsRemoved()
     {
         Configuration without = new([.. Members.Voters.Take(2)], [], [], new NodeId(4));
         HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
@@ -85,7 +85,7 @@ public sealed class HandshakeRulesTests
     }
 
     [Fact]
-    public void Hello_OfAMemberWhileForming_IsAskedToRetry()
+    public void Request_OfAMemberWhileForming_IsAskedToRetry()
     {
         HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
 
@@ -93,7 +93,7 @@ public sealed class HandshakeRulesTests
     }
 
     [Fact]
-    public void Hello_OfAFounder_IsAcceptedBeforeAndAfterFormation()
+    public void Request_OfAnInitialMember_IsAcceptedBeforeAndAfterBootstrap()
     {
         PeerIdentity founder = One with { Cluster = ClusterId.None, Id = NodeId.None };
         HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(founder, "n2");
@@ -122,7 +122,7 @@ public sealed class HandshakeRulesTests
     [InlineData("id")]
     [InlineData("cluster")]
     [InlineData("version")]
-    public void Welcome_FromAnotherNode_IsRefused(string misfit)
+    public void Response_FromAnotherNode_IsRefused(string misfit)
     {
         HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
         HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);

@@ -36,10 +36,10 @@ internal sealed class TestNode : IPeerTransport
     /// <summary>While true, its snapshot worker does nothing.</summary>
     public bool IsWorkerStalled { get; set; }
 
-    /// <summary>While true, its pump does nothing.</summary>
+    /// <summary>While true, its event loop does nothing.</summary>
     public bool IsPaused { get; set; }
 
-    /// <summary>How long its pump takes for each version that its state machine writes or drops, in microseconds.</summary>
+    /// <summary>How long its event loop takes for each version that its state machine writes or drops, in microseconds.</summary>
     public int UsPerStep { get; set; }
 
     public Replica Replica { get; private set; } = null!;
@@ -81,7 +81,7 @@ internal sealed class TestNode : IPeerTransport
 
     public void Follow(Configuration configuration) => Followed = configuration;
 
-    /// <summary>Runs pump, log and worker once each.</summary>
+    /// <summary>Runs event loop, log and worker once each.</summary>
     /// <returns>True if one of them had something to do.</returns>
     public bool Step()
     {

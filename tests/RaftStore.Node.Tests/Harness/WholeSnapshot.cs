@@ -24,7 +24,7 @@ internal static class WholeSnapshot
         return new InstallSnapshot(node.Id, NodeId.None, node.Status.Term, file.Metadata, OffsetBytes: 0, bytes);
     }
 
-    /// <summary>Lets a node's worker receive and check it without telling the pump yet.</summary>
+    /// <summary>Lets a node's worker receive and check it without telling the event loop yet.</summary>
     public static void Receive(TestCluster cluster, TestNode node, ReceiveJob order)
     {
         node.Replica.SnapshotWorker.Enqueue(order);
@@ -33,7 +33,7 @@ internal static class WholeSnapshot
         }
     }
 
-    /// <summary>Delivers it to a node's pump.</summary>
+    /// <summary>Delivers it to a node's event loop.</summary>
     public static void Deliver(InstallSnapshot snapshot, TestNode to)
     {
         Envelope envelope = new(TestCluster.ClusterId, snapshot.From, to.Id, snapshot.Term);

@@ -2,7 +2,7 @@ using RaftStore.Node.Loop;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 
-namespace RaftStore.Node.Tests.Pump;
+namespace RaftStore.Node.Tests.Loop;
 
 public sealed class InputQueueTests
 {
@@ -28,14 +28,14 @@ public sealed class InputQueueTests
     }
 
     [Fact]
-    public void TryAdd_AfterRelease_HasRoomAgain()
+    public void TryAdd_AfterRelease_HasCapacityAgain()
     {
         Assert.Equal(RefusalReason.None, _queue.TryAdd(Write(60)));
         Assert.Equal(RefusalReason.Overloaded, _queue.TryAdd(Write(60)));
         Assert.Equal(RefusalReason.None, _queue.TryAdd(Write(40)));
         Assert.Equal(RefusalReason.Overloaded, _queue.TryAdd(new ReadWaiter(new WaiterPool<ReadWaiter>(pool => new ReadWaiter(pool)))));
 
-        // The pump has taken the write, but that makes no room in the queue: without a leader the write keeps waiting, and its bytes still count.
+        // The event loop has taken the write, but that makes no room in the queue: without a leader the write keeps waiting, and its bytes still count.
         Assert.Equal(2, _queue.TakeAll().Length);
         Assert.Equal(RefusalReason.Overloaded, _queue.TryAdd(Write(1)));
 
@@ -45,7 +45,7 @@ public sealed class InputQueueTests
     }
 
     [Fact]
-    public void TryAddFrame_TooManyBytes_IsDroppedUntilThePumpCatchesUp()
+    public void TryAddFrame_TooManyBytes_IsDroppedUntilTheEventLoopCatchesUp()
     {
         Assert.True(_queue.TryAddFrame("first", 40 << 20));
         Assert.False(_queue.TryAddFrame("second", 40 << 20));
@@ -74,7 +74,7 @@ public sealed class InputQueueTests
     }
 
     [Fact]
-    public void TryAdd_TooManyQuestions_IsRefused()
+    public void TryAdd_TooManyControlRequests_IsRefused()
     {
         int taken = 0;
         while (_queue.TryAdd(new DescribeClusterInput(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), 0)))

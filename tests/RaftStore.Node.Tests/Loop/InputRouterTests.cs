@@ -3,14 +3,14 @@ using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 
-namespace RaftStore.Node.Tests.Pump;
+namespace RaftStore.Node.Tests.Loop;
 
 public sealed class InputRouterTests
 {
     private readonly TestNode _node = new TestCluster(3).Nodes[0];
 
     [Fact]
-    public void Take_TypeWantedByTwoParts_GoesToBothInOrder()
+    public void Dispatch_TypeWantedByTwoComponents_GoesToBothInOrder()
     {
         InputRouter routes = new(_node.Replica.Core);
         List<string> taken = [];
@@ -24,7 +24,7 @@ public sealed class InputRouterTests
     }
 
     [Fact]
-    public void Take_MessageWantedByNoPart_GoesToTheCore()
+    public void Dispatch_MessageWantedByNoComponent_GoesToTheCore()
     {
         InputRouter routes = new(_node.Replica.Core);
         long term = _node.Replica.Core.Term + 5;
@@ -35,6 +35,6 @@ public sealed class InputRouterTests
     }
 
     [Fact]
-    public void Take_UnknownInput_Throws()
+    public void Dispatch_UnknownInput_Throws()
         => Assert.Throws<NotSupportedException>(() => new InputRouter(_node.Replica.Core).Dispatch("no input"));
 }

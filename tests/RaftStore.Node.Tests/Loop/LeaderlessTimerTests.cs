@@ -1,7 +1,7 @@
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft.Membership;
 
-namespace RaftStore.Node.Tests.Pump;
+namespace RaftStore.Node.Tests.Loop;
 
 public sealed class LeaderlessTimerTests
 {

@@ -4,7 +4,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.State;
 
-namespace RaftStore.Node.Tests.Pump;
+namespace RaftStore.Node.Tests.Loop;
 
 public sealed class RequestIdGeneratorTests
 {
@@ -39,7 +39,7 @@ public sealed class RequestIdGeneratorTests
         => Assert.NotEqual(Make(seed: 1, nowMs: 5, term: 3, id: 1).Next(), Make(seed: 1, nowMs: 5, term: 3, id: 2).Next());
 
     [Fact]
-    public void Next_CounterUsedUp_DrawsANewUpperHalf()
+    public void Next_CounterUsedUp_PicksANewUpperHalf()
     {
         RequestIdGenerator ids = Make(seed: 1, nowMs: 5, term: 3);
         ulong run = ids.Next(int.MaxValue) >> 32;

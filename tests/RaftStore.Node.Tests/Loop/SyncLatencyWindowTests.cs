@@ -1,14 +1,14 @@
 using RaftStore.Node.Loop;
 
-namespace RaftStore.Node.Tests.Pump;
+namespace RaftStore.Node.Tests.Loop;
 
 public sealed class SyncLatencyWindowTests
 {
     [Fact]
-    public void Summarise_Nothing_IsZero() => Assert.Equal(default, new SyncLatencyWindow().Summarize(0));
+    public void Summarize_Nothing_IsZero() => Assert.Equal(default, new SyncLatencyWindow().Summarize(0));
 
     [Fact]
-    public void Summarise_OneHundred_GivesTheNearestRanks()
+    public void Summarize_OneHundred_GivesTheNearestRanks()
     {
         SyncLatencyWindow times = new();
         for (int i = 100; i >= 1; i--)
@@ -20,7 +20,7 @@ public sealed class SyncLatencyWindowTests
     }
 
     [Fact]
-    public void Summarise_MoreThanItKeeps_ForgetsTheOldest()
+    public void Summarize_MoreThanItKeeps_ForgetsTheOldest()
     {
         SyncLatencyWindow times = new();
         times.Add(1_000_000);
@@ -33,7 +33,7 @@ public sealed class SyncLatencyWindowTests
     }
 
     [Fact]
-    public void Summarise_SoonAgain_GivesTheSame()
+    public void Summarize_SoonAgain_GivesTheSame()
     {
         SyncLatencyWindow times = new();
         times.Add(5);

@@ -30,7 +30,7 @@ public sealed class AdminRouterTests
     }
 
     [Fact]
-    public void Question_Repeated_GetsTheSameAnswer()
+    public void Request_Repeated_GetsTheSameResponse()
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
@@ -56,7 +56,7 @@ public sealed class AdminRouterTests
 
     // The leader is killed after making the change, and comes back in the same term without remembering it.
     [Fact]
-    public void Question_RepeatedAfterALeaderRestart_IsUnknown()
+    public void Request_RepeatedAfterALeaderRestart_IsUnknown()
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();

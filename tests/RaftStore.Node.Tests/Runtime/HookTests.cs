@@ -1,5 +1,6 @@
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Harness;
+using RaftStore.Node.Tests.Snapshots;
 
 namespace RaftStore.Node.Tests.Runtime;
 

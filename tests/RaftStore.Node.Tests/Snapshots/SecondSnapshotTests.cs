@@ -18,7 +18,7 @@ public sealed class SecondSnapshotTests
         cluster.CreepUntil(() => SnapshotStore.OpenReadOnly(behind.Disk, "data/snapshots", TestCluster.ClusterId).Latest is not null);
         Assert.Null(behind.Status.Loading);
 
-        // The pump passed it on while the worker was checking the first. It has not heard about the first, and is now delayed.
+        // The event loop passed it on while the worker was checking the first. It has not heard about the first, and is now delayed.
         behind.IsPaused = true;
         WholeSnapshot.Receive(cluster, behind, new ReceiveJob(Next(cluster)));
         behind.IsPaused = false;
@@ -48,7 +48,7 @@ public sealed class SecondSnapshotTests
             return true;
         };
 
-        // All of it, and the question that its sender asks after a silence.
+        // All of it, and the request that its sender asks after a silence.
         behind.Replica.SnapshotWorker.Enqueue(new ReceiveJob(second));
         behind.Replica.SnapshotWorker.Enqueue(new ReceiveJob(second with { OffsetBytes = length - 1, Data = second.Data[^1..] }));
         behind.IsPaused = false;
@@ -59,7 +59,8 @@ public sealed class SecondSnapshotTests
         AssertCatchesUp(cluster, behind);
     }
 
-    // Defect: in one pass the pump heard that the first was loaded and the second had arrived, dropped the first one's state, and then announced it to others.
+    // Defect: in one iteration the event loop heard that the first was loaded and the second had arrived, dropped the first one's state, and then announced it
+    // to others.
     [Fact]
     public void SecondSnapshot_ReceivedBeforeTheFirstIsInstalled_IsLoadedAfterIt()
     {

@@ -10,7 +10,7 @@ public sealed class SnapshotSenderTests
     private const int Chunk = 100;
 
     [Fact]
-    public void CanSend_WithoutAnswers_StopsAtTheWindow()
+    public void CanSend_WithoutResponses_StopsAtTheWindow()
     {
         SnapshotSender send = Make(1000);
 
@@ -18,7 +18,7 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void Answered_OneChunk_AllowsAnother()
+    public void Acknowledged_OneChunk_AllowsAnother()
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
@@ -29,7 +29,7 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void Answered_FurtherThanWasSent_ContinuesThere()
+    public void Acknowledged_FurtherThanWasSent_ContinuesThere()
     {
         SnapshotSender send = Make(1000);
 
@@ -39,7 +39,7 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void GoOn_Silence_RepeatsTheLastByte()
+    public void Tick_Silence_RepeatsTheLastByte()
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
@@ -62,7 +62,7 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void GoOn_EverythingArrived_SendsNothingAgain()
+    public void Tick_EverythingArrived_SendsNothingAgain()
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
@@ -76,13 +76,13 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void GoOn_NoProgress_SendsAgainFromThere()
+    public void Tick_NoProgress_SendsAgainFromThere()
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
         send.Acknowledged(100, isChecking: false, 10);
 
-        // The second chunk was lost. Those after it are useless, and each gets an answer.
+        // The second chunk was lost. Those after it are useless, and each gets a response.
         send.Acknowledged(100, isChecking: false, 20);
         send.Tick(20);
         Assert.Equal([100L, 200, 300, 400], SendAll(send, 20));
@@ -97,7 +97,7 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void GoOn_FollowerLostTheFile_StartsAgain()
+    public void Tick_FollowerLostTheFile_StartsAgain()
     {
         SnapshotSender send = Make(1000);
         SendAll(send, 0);
@@ -111,7 +111,7 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void Answered_FileComplete_AsksUntilInstalled()
+    public void Acknowledged_FileComplete_ProbesUntilInstalled()
     {
         SnapshotSender send = Make(350);
         Assert.Equal([0L, 100, 200, 300], SendAll(send, 0));
@@ -127,7 +127,7 @@ public sealed class SnapshotSenderTests
     }
 
     [Fact]
-    public void IsHopeless_SilentOrStuckForLong_IsTrue()
+    public void HasTimedOut_SilentOrStuckForLong_IsTrue()
     {
         SnapshotSender silent = Make(1000);
         Assert.False(silent.HasTimedOut(30_000));
@@ -183,7 +183,7 @@ public sealed class SnapshotSenderTests
         Assert.Equal(0, rate.WaitMs(5000));
     }
 
-    // Defect: answers to questions were mistaken for losses, and the window was sent again and again, until nothing else passed the link.
+    // Defect: answers to requests were mistaken for losses, and the window was sent again and again, until nothing else passed the link.
     [Theory]
     [InlineData(50, 110)]
     [InlineData(400, 110)]
@@ -220,7 +220,7 @@ public sealed class SnapshotSenderTests
             }
         }
 
-        // The rest are questions of one byte.
+        // The rest are requests of one byte.
         Assert.InRange(sent, 10_000, 10_500);
     }
 

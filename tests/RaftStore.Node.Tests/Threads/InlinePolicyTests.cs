@@ -10,7 +10,7 @@ public sealed class InlinePolicyTests
     private readonly InlinePolicy _policy = new();
 
     [Fact]
-    public void WritesOnPump_SlowThenQuickSyncs_StopsAndResumes()
+    public void WritesInline_SlowThenQuickSyncs_StopsAndResumes()
     {
         Assert.True(_policy.WritesInline);
         Write(40, 20_000);
@@ -23,7 +23,7 @@ public sealed class InlinePolicyTests
     }
 
     [Fact]
-    public void WritesOnPump_OneSlowSync_Stays()
+    public void WritesInline_OneSlowSync_Stays()
     {
         Write(10, 100);
         Write(1, 20_000);
@@ -35,7 +35,7 @@ public sealed class InlinePolicyTests
     [InlineData(0.9, 1.5, false)]
     [InlineData(0.9, 0.3, true)]
     [InlineData(0.5, 6, true)]
-    public void WritesOnPump_PumpBusyAndACoreIdle_Stops(double share, double idleCores, bool expected)
+    public void WritesInline_EventLoopBusyAndACoreIdle_Stops(double share, double idleCores, bool expected)
     {
         _policy.Worked((long)(share * Second));
         _policy.Update(Second, idleCores);
@@ -44,7 +44,7 @@ public sealed class InlinePolicyTests
     }
 
     [Fact]
-    public void Judge_WorkHandedOver_StaysSpreadUntilNearlyIdle()
+    public void Update_WorkOffloaded_StaysOffloadedUntilNearlyIdle()
     {
         _policy.Worked((long)(0.9 * Second));
         _policy.Update(Second, 2);

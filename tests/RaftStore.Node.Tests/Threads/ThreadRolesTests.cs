@@ -14,7 +14,7 @@ public sealed class ThreadRolesTests
     }
 
     [Fact]
-    public void EndWriting_QuickWrite_KeepsThePump()
+    public void EndWriting_QuickWrite_KeepsTheEventLoop()
     {
         Assert.True(_roles.TryBeginWriting());
         Assert.True(_roles.EndWriting());
@@ -22,7 +22,7 @@ public sealed class ThreadRolesTests
     }
 
     [Fact]
-    public void Await_WriteHangs_TakesOverThePump()
+    public void Await_WriteHangs_TakesOverTheEventLoop()
     {
         Assert.True(_roles.TryBeginWriting());
         _nowMs += ThreadRoles.TakeOverMs;

@@ -54,7 +54,7 @@ public sealed class CompletionTests
     }
 
     [Fact]
-    public void Dispatch_ResumeOnPump_RunsHereForALimitedTime()
+    public void Dispatch_ResumeOnEventLoop_RunsHereForALimitedTime()
     {
         const int count = 5;
         int pumpThread = Environment.CurrentManagedThreadId;
@@ -69,7 +69,7 @@ public sealed class CompletionTests
             {
                 if (Environment.CurrentManagedThreadId == pumpThread && ++here == 2)
                 {
-                    // It breaks its promise to be quick, but the others must not have to wait for the next pass.
+                    // It breaks its promise to be quick, but the others must not have to wait for the next iteration.
                     long startedTicks = Stopwatch.GetTimestamp();
                     SpinWait.SpinUntil(() => Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds > CompletionBatch.MaxInlineMs);
                 }

@@ -1,0 +1,92 @@
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Tests.Corruption;
+
+/// <summary>Members compare their states. One that is wrong serves nobody and does not lead.</summary>
+public sealed class CorruptionCheckerTests
+{
+    [Fact]
+    public void States_Equal_QuarantineNobody()
+    {
+        TestCluster cluster = new(3);
+        cluster.RunUntilLeader();
+        for (int i = 0; i < 1100; i++)
+        {
+            _ = cluster.Write(cluster.Leader, $"k{i}", "v").AsTask();
+        }
+
+        cluster.Run(5000);
+        Assert.All(cluster.Nodes, node => Assert.Null(node.Status.Divergence));
+        Assert.All(cluster.Nodes, node => Assert.Equal(1000, node.Replica.View!.RecordedHashes[^1].Index));
+    }
+
+    [Fact]
+    public void Follower_StateDiffers_IsQuarantined()
+    {
+        TestCluster cluster = new(3);
+        TestNode wrong = cluster.RunUntilLeader() == cluster[1] ? cluster[2] : cluster[1];
+        cluster.Await(cluster.Write(cluster.Leader, "a", "1"));
+        Tampering.Corrupt(cluster, wrong);
+
+        cluster.RunUntil(() => wrong.Status.Divergence is not null, "the wrong node is quarantined", limitMs: 10_000);
+        cluster.Run(5000);
+
+        Assert.All(cluster.Nodes.Where(node => node != wrong), node => Assert.Null(node.Status.Divergence));
+        DivergenceReport report = wrong.Status.Divergence!;
+        Assert.True(report.HasMajority);
+        Assert.NotEqual(report.OwnHash, report.OtherHash);
+        Assert.Equal(RefusalReason.Diverged, cluster.Await(wrong.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        WriteOutcome refused = cluster.Await(cluster.Write(wrong, "b", "1"));
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Diverged), (refused.Certainty, refused.Reason));
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "b", "1")).Certainty);
+    }
+
+    [Fact]
+    public void QuarantinedNode_ReadWaitingForARevision_IsRefused()
+    {
+        TestCluster cluster = new(3);
+        TestNode wrong = cluster.RunUntilLeader() == cluster[1] ? cluster[2] : cluster[1];
+        cluster.Await(cluster.Write(cluster.Leader, "a", "1"));
+        ValueTask<RefusalReason> waiting = wrong.Replica.WaitForRevisionAsync(5, cluster.NowMs + 60_000);
+        Tampering.Corrupt(cluster, wrong);
+        cluster.RunUntil(() => wrong.Status.Divergence is not null, "the wrong node is quarantined", limitMs: 10_000);
+
+        cluster.Await(cluster.Write(cluster.Leader, "b", "1"));
+        Assert.Equal(RefusalReason.Diverged, cluster.Await(waiting));
+        Assert.Equal(RefusalReason.Diverged, cluster.Await(wrong.Replica.WaitForRevisionAsync(1, cluster.NowMs + 5000)));
+        Assert.Null(cluster.Await(wrong.Replica.CaptureAsync()));
+    }
+
+    [Fact]
+    public void Leader_StateDiffers_StepsDown()
+    {
+        TestCluster cluster = new(3);
+        TestNode wrong = cluster.RunUntilLeader();
+        cluster.Await(cluster.Write(wrong, "a", "1"));
+        Tampering.Corrupt(cluster, wrong);
+
+        cluster.RunUntil(() => wrong.Status.Divergence is not null, "the wrong node is quarantined", limitMs: 10_000);
+        Assert.NotEqual(RaftRole.Leader, wrong.Status.Role);
+        cluster.RunUntil(() => cluster.LeaderOrNull is { } leader && leader != wrong, "another leads");
+        cluster.Run(20_000);
+
+        Assert.NotEqual(wrong, cluster.Leader);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "b", "1")).Certainty);
+
+        // It still votes and replicates: the new leader needs it for a majority.
+        cluster.Isolate(cluster.Followers.Single(node => node != wrong));
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "c", "1")).Certainty);
+    }
+
+    [Fact]
+    public void TwoMembers_StatesDiffer_BothStop()
+    {
+        TestCluster cluster = new(2);
+        TestNode wrong = cluster.RunUntilLeader();
+        cluster.Await(cluster.Write(wrong, "a", "1"));
+        Tampering.Corrupt(cluster, wrong);
+
+        cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Status.Divergence is { HasMajority: false }), "both stop", limitMs: 10_000);
+    }
+}

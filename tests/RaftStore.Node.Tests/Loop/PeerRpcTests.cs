@@ -1,0 +1,63 @@
+using RaftStore.Node.Codec;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.Tests.Loop;
+
+public sealed class PeerRpcTests
+{
+    private readonly TestCluster _cluster = new(3);
+    private readonly TestNode _leader;
+    private readonly TestNode _asking;
+    private ClusterStatusRequest? _question;
+
+    // The leader gets the request, but its answers are lost.
+    public PeerRpcTests()
+    {
+        _leader = _cluster.RunUntilLeader();
+        _asking = _cluster.Followers[0];
+        FrameDecoder decoder = new(TestCluster.ClusterId, _leader.Id);
+        _cluster.Filter = (from, to, channel, frame) =>
+        {
+            if (to == _leader.Id && decoder.TryDecode(from, channel, frame, out Message? message) is null)
+            {
+                _question = message as ClusterStatusRequest ?? _question;
+            }
+
+            return frame[12] != (byte)FrameKind.ClusterStatusResponse;
+        };
+    }
+
+    [Fact]
+    public void Request_NoResponse_EndsAtItsDeadline()
+    {
+        long begunMs = _cluster.NowMs;
+
+        ClusterView view = _cluster.Await(_asking.Replica.DescribeClusterAsync(begunMs + 200));
+
+        Assert.False(view.FromLeader);
+        Assert.InRange(_cluster.NowMs - begunMs, 200, 220);
+    }
+
+    // Somebody who pretends to be a member must not be able to kill this node's process with it.
+    [Fact]
+    public void Request_ResponseOfAnotherType_KeepsWaiting()
+    {
+        ValueTask<ClusterView> call = _asking.Replica.DescribeClusterAsync(_cluster.NowMs + 400);
+        _cluster.Settle();
+
+        Answer(new AdminResponse(_leader.Id, _asking.Id, _question!.Term, _question.Id, Outcome: null));
+        _cluster.Settle();
+        Assert.False(call.IsCompleted);
+
+        _cluster.Filter = null;
+        Answer(new ClusterStatusResponse(_leader.Id, _asking.Id, _question.Term, _question.Id,
+            new ClusterView(FromLeader: true, _leader.Id, _question.Term, 0, [])));
+        _cluster.Settle();
+        Assert.True(TestCluster.Result(call).FromLeader);
+    }
+
+    private void Answer(Message answer)
+        => _cluster.Send(answer.From, answer.To, PeerChannel.Control, MessageEncoder.Encode(TestCluster.ClusterId, answer, out _));
+}

@@ -1,0 +1,245 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Tests.Runtime;
+
+/// <summary>Full disks and little memory: who leads then, and how to recover (catalogue 88).</summary>
+public sealed class NodeCapacityTests
+{
+    [Fact]
+    public void DeletionAndCompaction_EveryDiskFull_FreeSpace()
+    {
+        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        cluster.RunUntilLeader();
+        Fullness.Fill(cluster, roomBytes: 200 << 10);
+        Assert.All(Enumerable.Range(0, 50),
+            i => Assert.Equal(RefusalReason.None, Do(cluster, DeleteCommand.Encode(System.Text.Encoding.ASCII.GetBytes($"full{i}"))).Reason));
+
+        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
+        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "a snapshot of what is left gives the log back");
+        cluster.Run(500);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "after", new string('x', 4000))).Certainty);
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex), "everybody has it");
+    }
+
+    [Fact]
+    public void Leader_DiskFull_TransfersLeadershipToAVoterWithCapacity()
+    {
+        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        TestNode full = cluster.RunUntilLeader();
+        full.Disk.CapacityBytes = full.Disk.UsedBytes;
+        long term = full.Status.Term;
+
+        for (int i = 0; i < 150; i++)
+        {
+            WriteOutcome outcome = cluster.Await(cluster.Write(cluster.Followers[0], $"k{i}", new string('x', 4000)));
+            Assert.True(outcome.Certainty == WriteCertainty.Applied || outcome.Reason is RefusalReason.NoLeader or RefusalReason.Overloaded, $"{outcome}");
+        }
+
+        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != full, "a leader with room");
+        Assert.Equal(term + 1, cluster.Leader.Status.Term);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(full, "last", "1")).Certainty);
+    }
+
+    [Fact]
+    public void Leader_ShortOfMemory_TransfersLeadership()
+    {
+        TestCluster cluster = new(3);
+        TestNode low = cluster.RunUntilLeader();
+        low.Replica.ReportMemory(isLow: true);
+        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != low, "a leader with memory");
+
+        for (int i = 0; i < 5; i++)
+        {
+            TestNode leader = cluster.Leader;
+            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "a", "1")).Certainty);
+            cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.Leader == leader.Id && node.Status.AppliedIndex == leader.Status.AppliedIndex),
+                "everybody follows");
+            cluster.Isolate(leader);
+            cluster.RunUntil(() => cluster.Nodes.Any(node => node != leader && node.Status.Role == RaftRole.Leader), "another leader");
+            Assert.NotEqual(RaftRole.Leader, low.Status.Role);
+            cluster.Heal();
+            cluster.RunUntil(() => leader.Status.Role != RaftRole.Leader, "the old leader follows");
+        }
+    }
+
+    [Fact]
+    public void EveryVoter_ShortOfMemory_OneStillLeads()
+    {
+        TestCluster cluster = new(3);
+        TestNode old = cluster.RunUntilLeader();
+        Assert.All(cluster.Nodes, node => node.Replica.ReportMemory(isLow: true));
+        cluster.Run(10_000);
+        Assert.Same(old, cluster.Leader);
+
+        old.Kill();
+
+        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != old, "another leader");
+        Assert.Equal(WriteCertainty.Applied, Do(cluster, DeleteCommand.Encode("a"u8)).Certainty);
+    }
+
+    [Fact]
+    public void DeletionAndCompaction_OneDiskFullAndAMemberAway_FreeSpace()
+    {
+        TestCluster cluster = new(3, WithShortWindow, segmentBytes: 256 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode away = cluster.Followers[0];
+        foreach (TestNode node in cluster.Followers)
+        {
+            node.Disk.CapacityBytes = node.Disk.UsedBytes + (600 << 10);
+        }
+
+        cluster.Isolate(away);
+        RefusalReason reason = RefusalReason.None;
+        for (int i = 0; i < 2000 && reason == RefusalReason.None; i++)
+        {
+            reason = cluster.Await(cluster.Write(leader, $"k{i}", new string('x', 4000))).Reason;
+            cluster.Run(20);
+        }
+
+        Assert.Equal(RefusalReason.DiskFull, reason);
+        cluster.Heal();
+        cluster.Run(2000);
+
+        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
+        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "a snapshot of what is left gives the log back");
+    }
+
+    // Defect: the log grew until no snapshot fitted next to it. After that, only deleting nearly everything helped.
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    [InlineData(9)]
+    public void FullDisk_AFifthDeleted_AcceptsPutsAgain(int roomMiB)
+    {
+        TestCluster cluster = new(1, segmentBytes: 256 << 10);
+        TestNode node = cluster.RunUntilLeader();
+        node.Disk.CapacityBytes = node.Disk.UsedBytes + (roomMiB << 20);
+        int count = 0;
+        while (cluster.Await(cluster.Write(node, $"k{count:D4}", new string('x', 4000))).Reason == RefusalReason.None)
+        {
+            count++;
+            cluster.Run(20);
+        }
+
+        Assert.InRange(count * 4000L, (roomMiB << 20) / 5, roomMiB << 20);
+        KeyRange oldest = new("k"u8.ToArray(), System.Text.Encoding.ASCII.GetBytes($"k{count / 5:D4}"));
+        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
+        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(node.Replica.View!.Revision)).Result.Status);
+
+        cluster.RunUntil(() => node.Status.HasLogSpace, "a snapshot of what is left gives the log back");
+        cluster.Run(100);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "after", new string('x', 4000))).Certainty);
+    }
+
+    // Defect: the state grew while a slow snapshot was written, until the next one no longer fitted.
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    [InlineData(9)]
+    public void FullDisks_SnapshotsSlowerThanWrites_AQuarterDeletedIsEnough(int roomMiB)
+    {
+        TestCluster cluster = new(3, options => new NodeOptions
+        {
+            Cluster = options.Cluster,
+            Raft = options.Raft,
+            LogReserveBytes = options.LogReserveBytes,
+            SnapshotLogBytes = 256 << 10
+        }, segmentBytes: 256 << 10, keptBytes: 1 << 30);
+        cluster.RunUntilLeader();
+        Assert.All(cluster.Nodes, node => node.Disk.CapacityBytes = node.Disk.UsedBytes + (roomMiB << 20));
+        int count = 0;
+        for (int refused = 0; refused < 20;)
+        {
+            Assert.All(cluster.Nodes, node => node.IsWorkerStalled = refused == 0 && count % 200 != 0);
+            bool isDone = cluster.Await(cluster.Write(cluster.Nodes[0], $"k{count:D4}", new string('x', 4000))).Reason == RefusalReason.None;
+            count += isDone ? 1 : 0;
+            refused = isDone ? 0 : refused + 1;
+            cluster.Run(isDone ? 20 : 1000);
+        }
+
+        KeyRange oldest = new("k"u8.ToArray(), System.Text.Encoding.ASCII.GetBytes($"k{count / 4:D4}"));
+        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
+        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), $"space after {count} writes and a quarter deleted");
+        cluster.Run(100);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Nodes[0], "after", new string('x', 4000))).Certainty);
+    }
+
+    [Theory]
+    [InlineData(5_000_000)]
+    [InlineData(6_000_000)]
+    [InlineData(8_000_000)]
+    public void DeadMember_LogKeptForIt_FillsNoDisk(long capacityBytes)
+    {
+        TestCluster cluster = new(
+            3, options => new NodeOptions
+            {
+                Cluster = options.Cluster,
+                Raft = options.Raft,
+                LogReserveBytes = options.LogReserveBytes,
+                SnapshotLogBytes = 256 << 10
+            },
+            segmentBytes: 256 << 10, keptBytes: 1 << 30);
+        cluster.RunUntilLeader();
+        KvSettingChange[] shortHistory = [new(SettingNamed("historyRevisionsMin"), 10), new(SettingNamed("historyAge"), 1000)];
+        Assert.Equal(KvStatus.Done, Do(cluster, SettingsCommand.Encode(shortHistory)).Result.Status);
+        cluster.Followers[0].Kill();
+        foreach (TestNode node in cluster.Nodes)
+        {
+            node.Disk.CapacityBytes = capacityBytes;
+        }
+
+        for (int i = 0; i < 4000; i++)
+        {
+            WriteOutcome outcome = cluster.Await(cluster.Write(cluster.Leader, $"k{i % 200}", new string('x', 4000)));
+            Assert.True(outcome.Certainty == WriteCertainty.Applied, $"write {i}: {outcome}");
+            cluster.Run(5);
+        }
+    }
+
+    // Defect: it was sent the old, large snapshot for as long as there was no newer one.
+    [Fact]
+    public void Member_WithoutSpaceForTheSnapshot_GetsASmallerOneAfterDeletions()
+    {
+        TestCluster cluster = new(3, options => WithShortWindow(options, snapshotLogBytes: 256 << 10), segmentBytes: 256 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode away = cluster.Followers[0];
+        cluster.Isolate(away);
+        for (int i = 0; i < 1000; i++)
+        {
+            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, $"k{i}", new string('x', 4000))).Certainty);
+            cluster.Run(5);
+        }
+
+        away.Disk.CapacityBytes = away.Disk.UsedBytes + (1 << 20);
+        cluster.Heal();
+        cluster.RunUntil(() => away.Status.DiskShortage is { NeededBytes: > 3_000_000 }, "it says how much the leader's snapshot needs");
+
+        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
+        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+
+        cluster.RunUntil(() => away.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && away.Status.HasLogSpace, "it has caught up");
+    }
+
+    // As in production, the entries in flight to a follower fit into the reserve.
+    private static NodeOptions WithShortWindow(NodeOptions options) => WithShortWindow(options, options.SnapshotLogBytes);
+
+    private static NodeOptions WithShortWindow(NodeOptions options, long snapshotLogBytes) => new()
+    {
+        SnapshotLogBytes = snapshotLogBytes,
+        Cluster = options.Cluster,
+        Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxInflightBytes = 32 << 10, CatchUpBytes = 64 << 10 },
+        LogReserveBytes = options.LogReserveBytes,
+    };
+
+    private static KvSetting SettingNamed(string name) => KvSetting.All.Single(setting => setting.Name == name);
+
+    private static WriteOutcome Do(TestCluster cluster, byte[] command) => cluster.Await(cluster.Leader.Replica.WriteAsync(command, cluster.NowMs + 5000));
+}

@@ -1,0 +1,374 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Node.Tests.Runtime;
+
+public sealed class NodeLimitsTests
+{
+    [Fact]
+    public void Write_TooManyWaiters_IsRefusedAtOnce()
+    {
+        TestCluster cluster = new(1, options => With(options, maxWaiters: 10));
+        TestNode node = cluster.RunUntilLeader();
+
+        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 12).Select(i => cluster.Write(node, $"k{i}", "v"))];
+
+        Assert.All(writes[10..], write => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write))));
+        Assert.All(writes[..10], write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
+        Assert.Equal(0, node.Replica.Counters.Waiters);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "again", "v")).Certainty);
+    }
+
+    [Fact]
+    public void Write_TooManyInputBytes_IsRefusedAtOnce()
+    {
+        TestCluster cluster = new(1, options => With(options, maxInputBytes: 1000));
+        TestNode node = cluster.RunUntilLeader();
+
+        ValueTask<WriteOutcome> first = cluster.Write(node, "a", new string('x', 800));
+        ValueTask<WriteOutcome> second = cluster.Write(node, "b", new string('x', 800));
+
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(second)));
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "b", new string('x', 800))).Certainty);
+    }
+
+    [Fact]
+    public void ConfirmRead_TooManyWaiters_IsRefusedAtOnce()
+    {
+        TestCluster cluster = new(3, options => With(options, maxWaiters: 1));
+        TestNode node = cluster.RunUntilLeader();
+
+        ValueTask<RefusalReason> first = node.Replica.ConfirmReadAsync(cluster.NowMs + 1000);
+        ValueTask<RefusalReason> second = node.Replica.ConfirmReadAsync(cluster.NowMs + 1000);
+
+        Assert.Equal(RefusalReason.Overloaded, TestCluster.Result(second));
+        Assert.Equal(RefusalReason.None, cluster.Await(first));
+    }
+
+    [Fact]
+    public void Write_TooManyBytesUnapplied_IsRefused()
+    {
+        TestCluster cluster = new(3,
+            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
+        TestNode leader = cluster.RunUntilLeader();
+        IReadOnlyList<TestNode> followers = cluster.Followers;
+        Assert.All(followers, follower => follower.IsDiskStalled = true);
+        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 8).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900)))];
+        cluster.Settle();
+
+        List<ValueTask<WriteOutcome>> refused = [.. writes.Where(write => write.IsCompleted)];
+        Assert.Equal(4, refused.Count);
+        Assert.All(refused, write => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write))));
+
+        Assert.All(followers, follower => follower.IsDiskStalled = false);
+        Assert.All(writes.Except(refused), write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "again", new string('x', 900))).Certainty);
+    }
+
+    // The others commit without the leader's disk, but memory must hold what waits for it.
+    [Fact]
+    public void Write_TooManyBytesWaitForTheLeadersDisk_IsRefused()
+    {
+        TestCluster cluster = new(3,
+            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
+        TestNode leader = cluster.RunUntilLeader();
+        leader.IsDiskStalled = true;
+        int applied = 0;
+        WriteOutcome outcome;
+        while ((outcome = cluster.Await(cluster.Write(leader, "k", new string('x', 900)))).Certainty == WriteCertainty.Applied && applied < 100)
+        {
+            applied++;
+        }
+
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(outcome));
+        Assert.InRange(applied, 3, 8);
+        leader.IsDiskStalled = false;
+        cluster.Run(50);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "again", new string('x', 900))).Certainty);
+    }
+
+    [Fact]
+    public void Write_QuorumLost_UnappliedBytesStayLimited()
+    {
+        TestCluster cluster = new(3,
+            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
+        TestNode alone = cluster.RunUntilLeader();
+        cluster.Await(cluster.Write(alone, "before", "v"));
+        cluster.Run(500);
+        cluster.Isolate(alone);
+
+        Task<WriteOutcome>[] writes = [.. Enumerable.Range(0, 12).Select(i => cluster.Write(alone, $"k{i}", new string('x', 900)).AsTask())];
+        cluster.Run(300);
+
+        Assert.Equal(RaftRole.Leader, alone.Status.Role);
+        Assert.InRange(alone.Status.UnappliedBytes, 3 * 900, 4000);
+        Assert.True(SpinWait.SpinUntil(() => writes.Count(write => write.IsCompleted) == 8, TimeSpan.FromMinutes(1)), "eight writes are refused");
+        Assert.All(writes.Where(write => write.IsCompleted), write => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(write.Result)));
+
+        // The others elect a leader. What only this node appended is removed, along with its share of the counter.
+        cluster.RunUntil(() => cluster.Nodes.Any(node => node != alone && node.Status.Role == RaftRole.Leader), "another leader");
+        TestNode next = cluster.Nodes.Single(node => node != alone && node.Status.Role == RaftRole.Leader);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(next, "meanwhile", "v")).Certainty);
+        cluster.Heal();
+        cluster.RunUntil(() => alone.Replica.Counters.Waiters == 0, "every caller is told");
+        Assert.True(SpinWait.SpinUntil(() => Array.TrueForAll(writes, write => write.IsCompleted), TimeSpan.FromMinutes(1)), "every caller has heard it");
+        cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Status.AppliedIndex == next.Status.CommitIndex), "every node has applied everything");
+        cluster.Run(500);
+        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.UnappliedBytes));
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(alone, "again", new string('x', 900))).Certainty);
+    }
+
+    [Fact]
+    public void Write_ForwardedToAFullLeader_IsNotApplied()
+    {
+        TestCluster cluster = new(3, options => With(options, maxInputBytes: 1000));
+        TestNode leader = cluster.RunUntilLeader();
+        leader.IsPaused = true;
+        List<ValueTask<WriteOutcome>> writes = [.. cluster.Followers.Select(follower => cluster.Write(follower, "a", new string('x', 800)))];
+
+        // Both reach the leader's queue before its event loop runs, and there is room for one.
+        cluster.Settle();
+        leader.IsPaused = false;
+        cluster.Settle();
+
+        WriteOutcome[] outcomes = [.. writes.Select(TestCluster.Result)];
+        Assert.Single(outcomes, outcome => outcome.Certainty == WriteCertainty.Applied);
+        Assert.Single(outcomes, outcome => Ends(outcome) == (WriteCertainty.NotApplied, RefusalReason.Overloaded));
+        Assert.Equal(0, leader.Replica.Counters.Waiters);
+    }
+
+    [Fact]
+    public void Write_DiskFull_IsRefusedWhileReadsAndVotesWork()
+    {
+        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        cluster.RunUntilLeader();
+        Fullness.Fill(cluster, roomBytes: 0);
+        TestNode leader = cluster.Leader;
+        Assert.False(leader.Status.HasLogSpace);
+        Assert.Equal(RefusalReason.None, cluster.Await(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000)));
+        Assert.Equal(RefusalReason.DiskFull, cluster.Await(cluster.Write(cluster.Followers[0], "f", "v")).Reason);
+
+        // It can still vote: the others elect a leader, and it follows.
+        long term = leader.Status.Term;
+        cluster.Isolate(leader);
+        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != leader, "another leader");
+        cluster.Heal();
+        cluster.RunUntil(() => leader.Status.Term > term && leader.Status.Leader == cluster.Leader.Id, "the full node follows");
+
+        Fullness.End(cluster);
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "space again");
+        cluster.Run(500);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "after", "1")).Certainty);
+        cluster.RunUntil(() => TestCluster.Get(leader, "after") == "1", "the full node catches up");
+    }
+
+    [Fact]
+    public void Write_LeaderLowOnMemory_RefusesOnlyPuts()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "a", "1")).Certainty);
+        Assert.True(leader.Status.HasMemory);
+        long term = leader.Status.Term;
+
+        Assert.All(cluster.Nodes, node => node.Replica.ReportMemory(isLow: true));
+
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.LowOnMemory), Ends(cluster.Await(cluster.Write(leader, "b", "2"))));
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.LowOnMemory), Ends(cluster.Await(cluster.Write(follower, "b", "2"))));
+        Assert.False(leader.Status.HasMemory);
+        Assert.Equal(2, leader.Replica.Counters.RefusedWrites);
+        Assert.Equal(RefusalReason.None, cluster.Await(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000)));
+        byte[][] makeRoom = [DeleteCommand.Encode("a"u8), DeleteRangeCommand.Encode(default), CompactCommand.Encode(1),
+            SettingsCommand.Encode([new KvSettingChange(KvSetting.All[0], 1 << 20)])];
+        Assert.All(makeRoom, command => Assert.Equal(KvStatus.Done, cluster.Await(leader.Replica.WriteAsync(command, cluster.NowMs + 1000)).Result.Status));
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(follower.Replica.WriteAsync(DeleteCommand.Encode("a"u8), cluster.NowMs + 1000)).Certainty);
+        cluster.Run(10_000);
+        Assert.Equal((leader, term), (cluster.Leader, leader.Status.Term));
+        Assert.Null(TestCluster.Get(leader, "b"));
+
+        Assert.All(cluster.Nodes, node => node.Replica.ReportMemory(isLow: false));
+
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(follower, "b", "3")).Certainty);
+        Assert.True(leader.Status.HasMemory);
+    }
+
+    [Fact]
+    public void Write_FollowerLowOnMemory_IsReplicated()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+
+        follower.Replica.ReportMemory(isLow: true);
+
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(follower, "a", "1")).Certainty);
+        cluster.RunUntil(() => TestCluster.Get(follower, "a") == "1", "the follower applies it");
+        Assert.Equal((true, false), (leader.Status.HasMemory, follower.Status.HasMemory));
+    }
+
+    [Fact]
+    public void Write_ManyWithLittleSpace_KeepsTheReserve()
+    {
+        // As in production, the reserve covers the rest of a segment that a batch does not fit into.
+        TestCluster cluster = new(1, options => new NodeOptions { Cluster = options.Cluster, Raft = options.Raft, LogReserveBytes = 384 << 10 });
+        TestNode node = cluster.RunUntilLeader();
+        node.Disk.CapacityBytes = node.Disk.UsedBytes;
+
+        // Far more than fits, all in one iteration. What fits is written, and the log's thread never runs out of space.
+        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 900).Select(i => cluster.Write(node, $"k{i}", new string('x', 4000)))];
+        cluster.Run(6000);
+
+        List<WriteOutcome> outcomes = [.. writes.Select(TestCluster.Result)];
+        Assert.InRange(outcomes.Count(outcome => outcome.Certainty == WriteCertainty.Applied), 300, 450);
+        Assert.All(outcomes.Where(outcome => outcome.Certainty != WriteCertainty.Applied),
+            outcome => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(outcome)));
+        Assert.True(node.Log.ReservedBytes >= 64 << 10, $"{node.Log.ReservedBytes} bytes are left");
+    }
+
+    [Fact]
+    public void Write_FasterThanSpaceIsMade_WaitsForSpace()
+    {
+        TestCluster cluster = new(1, segmentBytes: 4 << 20);
+        TestNode node = cluster.RunUntilLeader();
+
+        // Each pass writes more than the mebibyte that the next segment gains meanwhile.
+        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 60).Select(i => cluster.Write(node, $"k{i}", new string('x', 500_000)))];
+        bool hadSpace = true;
+        cluster.RunUntil(
+            () =>
+            {
+                hadSpace &= node.Status.HasLogSpace;
+                return node.Replica.Counters.Waiters == 0;
+            },
+            "every write has ended");
+
+        Assert.True(hadSpace);
+        Assert.All(writes, write => Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty));
+    }
+
+    [Fact]
+    public void Write_TooLargeForTheSpaceLeft_IsRefused()
+    {
+        TestCluster cluster = new(1, segmentBytes: 1 << 20);
+        TestNode node = cluster.RunUntilLeader();
+        node.Disk.CapacityBytes = node.Disk.UsedBytes + (1 << 20);
+
+        ValueTask<WriteOutcome> large = cluster.Write(node, "large", new string('x', 4 << 20));
+        ValueTask<WriteOutcome> small = cluster.Write(node, "small", "x");
+
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(cluster.Await(large)));
+        Assert.Contains(cluster.Await(small).Certainty, new[] { WriteCertainty.Applied, WriteCertainty.NotApplied });
+        cluster.Run(100);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "small", "x")).Certainty);
+    }
+
+    [Fact]
+    public void AppendEntries_FollowersDiskFull_AreDropped()
+    {
+        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode full = cluster.Followers[0];
+        full.Disk.CapacityBytes = full.Disk.UsedBytes;
+        for (int i = 0; i < 150; i++)
+        {
+            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, $"k{i}", new string('x', 4000))).Certainty);
+        }
+
+        cluster.Run(2000);
+        Assert.False(full.Status.HasLogSpace);
+        Assert.True(full.Replica.Counters.AppendsDropped > 0);
+        Assert.Equal(leader.Id, full.Status.Leader);
+        Assert.Same(leader, cluster.Leader);
+
+        full.Disk.CapacityBytes = long.MaxValue;
+        cluster.RunUntil(() => full.Status.AppliedIndex == leader.Status.AppliedIndex, "the follower catches up");
+        Assert.Equal(leader.Replica.View!.Hash, full.Replica.View!.Hash);
+    }
+
+    [Fact]
+    public void Shutdown_Begun_RefusesOnlyNewCallers()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        ValueTask<WriteOutcome> before = cluster.Write(leader, "a", "1");
+
+        leader.Replica.BeginShutdown();
+
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.ShuttingDown), Ends(TestCluster.Result(cluster.Write(leader, "b", "2"))));
+        Assert.Equal(RefusalReason.ShuttingDown, TestCluster.Result(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000)));
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(before).Certainty);
+    }
+
+    [Fact]
+    public void Write_ForwardedToAStoppingLeader_WaitsForTheNext()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        leader.Replica.BeginShutdown();
+        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "1");
+        cluster.Run(300);
+        Assert.False(write.IsCompleted);
+
+        leader.Kill();
+
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty);
+    }
+
+    [Fact]
+    public void Receive_QueueFull_DropsFrames()
+    {
+        TestCluster cluster = new(3, segmentBytes: 64 << 20);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        follower.IsPaused = true;
+        byte[] large = Codec.FrameSamples.Bytes(
+            RaftStore.Node.Codec.MessageEncoder.Encode(TestCluster.ClusterId,
+            new AppendEntries(leader.Id, follower.Id, 1, EntryId.Zero, [EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, [new byte[8 << 20]])], 0),
+            out _));
+
+        for (int i = 0; i < 12; i++)
+        {
+            Assert.Null(follower.Replica.Receive(leader.Id, PeerChannel.Bulk, large));
+        }
+
+        Assert.InRange(follower.Replica.Counters.FramesDropped, 4, 5);
+    }
+
+    [Fact]
+    public void Receive_InvalidForwardedCommand_IsRefused()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        NodeId peer = cluster.Followers[0].Id;
+        long lastIndex = leader.Replica.Status.CommitIndex;
+        ForwardedCommand command = new(Id: 1, TimeoutMs: 1000, "no command at all"u8.ToArray());
+        Envelope envelope = new(TestCluster.ClusterId, peer, leader.Id, leader.Replica.Status.Term);
+        byte[] frame = Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]));
+
+        Assert.Contains("cannot be applied", leader.Replica.Receive(peer, PeerChannel.Bulk, frame), StringComparison.Ordinal);
+        cluster.Run(300);
+
+        Assert.Equal(lastIndex, leader.Replica.Status.CommitIndex);
+        Assert.Equal(1, leader.Replica.Counters.FramesRefused);
+    }
+
+    private static (WriteCertainty Certainty, RefusalReason Reason) Ends(WriteOutcome outcome) => (outcome.Certainty, outcome.Reason);
+
+    internal static NodeOptions With(NodeOptions options, int maxWaiters = 1000, long maxInputBytes = 1 << 20, RaftOptions? raft = null) => new()
+    {
+        Cluster = options.Cluster,
+        Raft = raft ?? options.Raft,
+        LogReserveBytes = options.LogReserveBytes,
+        MaxWaiters = maxWaiters,
+        MaxInputBytes = maxInputBytes,
+    };
+}

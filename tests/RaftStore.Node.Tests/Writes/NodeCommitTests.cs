@@ -1,0 +1,77 @@
+using RaftStore.Kv;
+using RaftStore.Node.Tests.Harness;
+
+namespace RaftStore.Node.Tests.Writes;
+
+/// <summary>When followers learn of a commit, and which rules the cluster applies.</summary>
+public sealed class NodeCommitTests
+{
+    private const byte AppendEntries = 5, Heartbeat = 7;
+
+    [Fact]
+    public void Write_Alone_IsAppliedEverywhereBeforeTheNextHeartbeat()
+    {
+        TestCluster cluster = new(3);
+        ValueTask<WriteOutcome> write = cluster.Write(cluster.RunUntilLeader(), "k", "v");
+
+        cluster.Settle();
+
+        Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty);
+        Assert.All(cluster.Nodes, node => Assert.Equal("v", TestCluster.Get(node, "k")));
+    }
+
+    [Fact]
+    public void ForwardedWrite_WithoutAnyHeartbeat_IsAppliedHereWhenItEnds()
+    {
+        TestCluster cluster = new(3);
+        cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        cluster.Filter = (_, _, _, frame) => frame[12] != Heartbeat;
+        ValueTask<WriteOutcome> write = cluster.Write(follower, "k", "v");
+
+        cluster.Settle();
+
+        Assert.Equal((WriteCertainty.Applied, "v"), (TestCluster.Result(write).Certainty, TestCluster.Get(follower, "k")));
+    }
+
+    [Theory]
+    [InlineData(1000, WriteCertainty.Applied)]
+    [InlineData(TestCluster.WriteTimeoutMs + 100, WriteCertainty.Unknown)]
+    public void ForwardedWrite_FollowerLacksItsEntry_WaitsForIt(int lacksMs, WriteCertainty certainty)
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        cluster.Filter = (_, to, _, frame) => to != follower.Id || frame[12] != AppendEntries;
+        ValueTask<WriteOutcome> write = cluster.Write(follower, "k", "v");
+
+        cluster.Run(lacksMs);
+        Assert.Equal(("v", certainty == WriteCertainty.Unknown), (TestCluster.Get(leader, "k"), write.IsCompleted));
+        cluster.Filter = null;
+
+        Assert.Equal(certainty, cluster.Await(write).Certainty);
+    }
+
+    [Fact]
+    public void Rules_OneMemberIsOlderOrDown_RiseOnlyOnceAllSupportThem()
+    {
+        bool isOld = true;
+        TestCluster cluster = new(3, options => new NodeOptions
+        {
+            Cluster = options.Cluster,
+            Raft = options.Raft,
+            LogReserveBytes = options.LogReserveBytes,
+            MaxRulesVersion = isOld && options.Raft.Id.Value == 3 ? RulesVersion.V1 : RulesVersion.Latest,
+        });
+        cluster.RunUntilLeader();
+        cluster.Run(5000);
+        cluster[3].Kill();
+        cluster.Run(10_000);
+        Assert.Equal(RulesVersion.V1, cluster.Leader.Replica.View!.Rules);
+
+        isOld = false;
+        cluster[3].Start();
+
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Replica.View?.Rules == RulesVersion.Latest), "the newest rules everywhere");
+    }
+}
