@@ -22,7 +22,7 @@ namespace RaftStore.Node.Bootstrap;
 /// and can no longer become formed in c: only messages from an earlier run of the coordinator could propose c a second time, and those are not trusted
 /// (<see cref="BootstrapPeer"/>). So no initial member that confirmed c' was or will be formed in c. If no disk was lost, this also holds for the coordinator
 /// of c, and so c was never formed: a contradiction. If the coordinator lost its disk while it alone was formed, c had a single member with a vote, which is
-/// not a quorum of two or more. If another member was formed too, it answers "formed", and c' never begins.</para>
+/// not a quorum of two or more. If another member was formed too, it reports "formed", and c' never begins.</para>
 /// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. This is safe because c belongs to one list and one coordinator.
 /// So unless a disk is lost, only one id ever exists. If the list was changed meanwhile, the coordinator picks a new id, which is safe by the argument
 /// above.</para>

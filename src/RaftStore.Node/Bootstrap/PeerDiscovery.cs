@@ -213,7 +213,8 @@ public sealed class PeerDiscovery
                 + $"before a cluster is bootstrapped");
         }
 
-        PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node) && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice)));
+        PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node)
+            && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice)));
         if (isNew || dissenter is not null || _known.Values.Any(candidate => !candidate.WasProbed))
         {
             return Wait($"{DescribeFound("")}; waiting for {dissenter?.Name ?? "all"} to agree");

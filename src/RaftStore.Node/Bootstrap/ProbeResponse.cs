@@ -62,7 +62,9 @@ public static class ProbeResponse
             ClientAddress = response.ClientAddress,
             Instance = response.Instance,
             Expect = (int)response.Expect,
-            InitialMembers = response.InitialMembers.Length == 0 ? null : InitialCluster.Create(response.InitialMembers.Select(member => (member.Name, member.PeerAddress))),
+            InitialMembers = response.InitialMembers.Length == 0
+                ? null
+                : InitialCluster.Create(response.InitialMembers.Select(member => (member.Name, member.PeerAddress))),
             IsFirm = response.Firm,
             UnservedAddresses = response.UnservedAddresses,
             ExpectsSender = response.ExpectsSender,

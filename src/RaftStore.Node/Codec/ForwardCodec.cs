@@ -133,7 +133,9 @@ internal static class ForwardCodec
             ForwardOutcome outcome = (ForwardOutcome)reader.Byte();
             ReadOnlyMemory<byte> bytes = reader.Bytes(reader.UInt32());
             KvResult result = default;
-            bool isValid = outcome == ForwardOutcome.Applied ? KvResult.TryRead(bytes.Span, out result) : outcome <= ForwardOutcome.LowOnMemory && bytes.IsEmpty;
+            bool isValid = outcome == ForwardOutcome.Applied
+                ? KvResult.TryRead(bytes.Span, out result)
+                : outcome <= ForwardOutcome.LowOnMemory && bytes.IsEmpty;
             if (reader.IsBroken || !isValid)
             {
                 return null;

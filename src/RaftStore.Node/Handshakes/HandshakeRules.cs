@@ -77,7 +77,8 @@ public static class HandshakeRules
     {
         bool isMalformed = request.SenderName.Length is 0 or > MaxNameLength || request.TargetName.Length > MaxNameLength
             || (request.TargetName.Length == 0 && request.Channel != HandshakeChannel.Probe)
-            || request.ClientAddress.Length > MaxClientAddressLength || request.PeerAddress.Length > MaxClientAddressLength || request.MinVersion > request.MaxVersion;
+            || request.ClientAddress.Length > MaxClientAddressLength || request.PeerAddress.Length > MaxClientAddressLength
+            || request.MinVersion > request.MaxVersion;
         if (isMalformed)
         {
             return Refuse(self, HandshakeRefusal.Malformed, "the handshake request has no name, or one that is too long");
@@ -191,7 +192,8 @@ public static class HandshakeRules
     };
 
     /// <summary>A refusal reveals only this node's name, because the sender is not trusted.</summary>
-    private static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason) => new() { Refusal = refusal, Reason = reason, Name = self.Name };
+    private static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason)
+        => new() { Refusal = refusal, Reason = reason, Name = self.Name };
 
     private static HandshakeChannel ToHandshakeChannel(PeerChannel channel) => channel switch
     {

@@ -162,7 +162,8 @@ public sealed class Replica
 
     /// <summary>Changes the cluster's members through the leader. Completes when the change is committed and the configuration is no longer joint. If another
     /// change is in progress, this one waits for it until <paramref name="deadlineMs"/>.</summary>
-    public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs) => SubmitAdminAction(new ChangeMembership(change), deadlineMs);
+    public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs)
+        => SubmitAdminAction(new ChangeMembership(change), deadlineMs);
 
     /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
     /// <param name="target">The new leader; <see cref="NodeId.None"/> picks the best one.</param>

@@ -6,7 +6,8 @@ using RaftStore.Raft.Protocol;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Decides which followers this leader sends a snapshot to; the snapshot thread does the sending. Event loop only.</summary>
-internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker) : LoopComponent
+internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker)
+    : LoopComponent
 {
     // The term in which all current transfers began.
     private long _term;

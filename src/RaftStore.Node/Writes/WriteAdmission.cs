@@ -51,7 +51,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
             // If others have capacity, this leader is about to transfer leadership to one of them. A node that forwarded the write should not retry at once.
-            bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority && !context.Core.Configuration.IsSoleVoter(context.Self);
+            bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority
+                && !context.Core.Configuration.IsSoleVoter(context.Self);
             return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
         }
 

@@ -161,7 +161,7 @@ internal sealed class BootstrappingNode
         ulong incarnation = _random.NextBits();
         _search = new PeerDiscovery(Name, Machine.Address, incarnation, _world.Profile.Machines);
         PeerInfo self = new() { Name = Name, Stage = NodeStage.Unknown, Incarnation = incarnation, PeerAddress = Machine.Address, ClientAddress = url };
-        _course = new BootstrapState(self, _search, identity, given: null);
+        _course = new BootstrapState(self, _search, identity, configured: null);
         _responder = new BootstrapResponder(new PeerIdentity(ClusterId.None, NodeId.None, Name, url, Machine.Address), _course);
         _world.Trace.Print(
             $"{Name} starts, and has "

@@ -265,7 +265,7 @@ internal sealed class SimulatedBootstrap
             PeerAddress = machine.Address,
             ClientAddress = ClientAddressOf(machine)
         };
-        BootstrapState course = new(self, search: null, identity, given: null);
+        BootstrapState course = new(self, discovery: null, identity, configured: null);
         course.BecameMember(identity.Cluster, identity.Node);
         BootstrapResponder responder = new(new PeerIdentity(ClusterId.None, NodeId.None, machine.Name, ClientAddressOf(machine), machine.Address), course)
         {

@@ -57,7 +57,7 @@ public sealed class BootstrapChaosTests
             Assert.Single(world.Machines.Where(machine => machine.Disk is not null).Select(machine => machine.Disk!.Cluster).Distinct());
             Assert.True(
                 world.Machines.All(machine => machine.StopReason is not null || machine.Disk is { State: BootstrapPhase.Formed }),
-                $"seed {seed}: a founder neither formed nor stopped after the network healed");
+                $"seed {seed}: an initial member neither formed nor stopped after the network healed");
         }
 
         Assert.True(stopped > 0, "no lost disk was ever refused: the runs do not reach what they are for");

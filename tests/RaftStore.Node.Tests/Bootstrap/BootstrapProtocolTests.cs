@@ -103,15 +103,16 @@ public sealed class BootstrapProtocolTests
     public void InitialMember_NotOnTheOthersList_IsShownTheirList()
     {
         BootstrapWorld world = new(initialMembers: 3, seed: 6);
-        Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
-        BootstrapProtocol stranger = new("n4", longer, identity: null, world.Draw);
+        Configuration longer =
+            InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
+        BootstrapProtocol nonMember = new("n4", longer, identity: null, world.Draw);
         world.Start(world["n1"]);
 
-        stranger.Receive(world["n1"].Protocol!.ResponseTo(stranger.StatusFor("n1")), nowMs: 1);
-        stranger.Receive(world["n1"].Protocol!.ResponseTo(stranger.StatusFor("n1")), nowMs: 2);
+        nonMember.Receive(world["n1"].Protocol!.ResponseTo(nonMember.StatusFor("n1")), nowMs: 1);
+        nonMember.Receive(world["n1"].Protocol!.ResponseTo(nonMember.StatusFor("n1")), nowMs: 2);
 
-        Assert.Contains("n4 lists n4=host4:7500, which n1 does not list", stranger.Describe(nowMs: 2), StringComparison.Ordinal);
-        Assert.Equal(BootstrapAction.Wait, stranger.Next().Action);
+        Assert.Contains("n4 lists n4=host4:7500, which n1 does not list", nonMember.Describe(nowMs: 2), StringComparison.Ordinal);
+        Assert.Equal(BootstrapAction.Wait, nonMember.Next().Action);
     }
 
     [Fact]
@@ -175,7 +176,8 @@ public sealed class BootstrapProtocolTests
     public void EmptyNode_MeetsFormedClusterWithoutItsName_Waits()
     {
         BootstrapWorld world = Formed(initialMembers: 3, seed: 9);
-        Configuration longer = InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
+        Configuration longer =
+            InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
         BootstrapProtocol newcomer = new("n4", longer, identity: null, world.Draw);
         for (int i = 0; i < 3; i++)
         {

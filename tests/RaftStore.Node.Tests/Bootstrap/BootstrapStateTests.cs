@@ -8,64 +8,65 @@ namespace RaftStore.Node.Tests.Bootstrap;
 public sealed class BootstrapStateTests
 {
     private static readonly Configuration Three = InitialCluster.Create([("n1", "n1:1"), ("n2", "n2:1"), ("n3", "n3:1")]);
-    private static readonly PeerInfo Self = new() { Name = "n1", Stage = NodeStage.Unknown, Incarnation = 11, PeerAddress = "n1:1", ClientAddress = "http://n1" };
+    private static readonly PeerInfo Self =
+        new() { Name = "n1", Stage = NodeStage.Unknown, Incarnation = 11, PeerAddress = "n1:1", ClientAddress = "http://n1" };
     private static readonly DiscoveryStep Found = new(DiscoveryAction.Bootstrap, "", Three);
     private static readonly DiscoveryStep Release = new(DiscoveryAction.Release, "", null);
 
     [Fact]
     public void State_EmptyNodeDiscovering_ReportsItsListAndNumber()
     {
-        BootstrapState course = new(Self, Search(), identity: null, given: null);
+        BootstrapState state = new(Self, Discovery(), identity: null, configured: null);
 
-        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
+        PeerInfo said = state.RespondToProbe("n2", "n2:1", 0);
 
         Assert.Equal((NodeStage.Discovering, 3, false), (said.Stage, said.Expect, said.IsFirm));
-        Assert.Null(course.InitialMembers);
+        Assert.Null(state.InitialMembers);
     }
 
     [Fact]
     public void State_ReleasedBeforeDurable_MayBootstrapAnotherList()
     {
-        BootstrapState course = new(Self, Search(), identity: null, given: null);
+        BootstrapState state = new(Self, Discovery(), identity: null, configured: null);
 
-        Assert.Equal(BootstrapTransition.Start, course.Handle(Found));
-        Assert.Equal(BootstrapTransition.None, course.Handle(Found));
-        Assert.Equal(BootstrapTransition.Abort, course.Handle(Release));
-        course.BootstrapAborted();
+        Assert.Equal(BootstrapTransition.Start, state.Handle(Found));
+        Assert.Equal(BootstrapTransition.None, state.Handle(Found));
+        Assert.Equal(BootstrapTransition.Abort, state.Handle(Release));
+        state.BootstrapAborted();
 
-        Assert.Null(course.InitialMembers);
-        Assert.Equal(NodeStage.Discovering, course.RespondToProbe("n2", "n2:1", 0).Stage);
-        Assert.Equal(BootstrapTransition.Start, course.Handle(Found));
+        Assert.Null(state.InitialMembers);
+        Assert.Equal(NodeStage.Discovering, state.RespondToProbe("n2", "n2:1", 0).Stage);
+        Assert.Equal(BootstrapTransition.Start, state.Handle(Found));
     }
 
     [Fact]
     public void State_ReleasedAfterDurable_KeepsItsList()
     {
-        PeerDiscovery search = Search();
-        BootstrapState course = new(Self, search, identity: null, given: null);
-        course.Handle(Found);
-        course.IdentityWritten(Forming());
-        course.Handle(Release);
-        course.BootstrapAborted();
+        PeerDiscovery discovery = Discovery();
+        BootstrapState state = new(Self, discovery, identity: null, configured: null);
+        state.Handle(Found);
+        state.IdentityWritten(Forming());
+        state.Handle(Release);
+        state.BootstrapAborted();
 
-        DiscoveryStep next = search.CompleteRound([], [], "", 0);
+        DiscoveryStep next = discovery.CompleteRound([], [], "", 0);
 
         Assert.Equal(DiscoveryAction.Bootstrap, next.Action);
         Assert.True(InitialCluster.AreEqual(Three, next.InitialMembers!));
-        Assert.Equal(BootstrapTransition.Start, course.Handle(next));
+        Assert.Equal(BootstrapTransition.Start, state.Handle(next));
     }
 
     [Fact]
     public void State_DurableListAtStart_IsKept()
     {
-        PeerDiscovery search = Search();
-        BootstrapState course = new(Self, search, Forming(), given: null);
+        PeerDiscovery discovery = Discovery();
+        BootstrapState state = new(Self, discovery, Forming(), configured: null);
 
-        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
+        PeerInfo said = state.RespondToProbe("n2", "n2:1", 0);
 
         Assert.Equal((NodeStage.Forming, true), (said.Stage, said.IsFirm));
         Assert.True(InitialCluster.AreEqual(Three, said.InitialMembers!));
-        Assert.Equal(DiscoveryAction.Bootstrap, search.CompleteRound([], [], "", 0).Action);
+        Assert.Equal(DiscoveryAction.Bootstrap, discovery.CompleteRound([], [], "", 0).Action);
     }
 
     [Fact]
@@ -73,36 +74,37 @@ public sealed class BootstrapStateTests
     {
         Configuration other = InitialCluster.Create([("n1", "n1:1"), ("n4", "n4:1")]);
 
-        Assert.Same(other, new BootstrapState(Self, search: null, Forming(), other).InitialMembers);
-        Assert.True(InitialCluster.AreEqual(Three, new BootstrapState(Self, search: null, Forming() with { State = BootstrapPhase.Formed }, other).InitialMembers!));
+        Assert.Same(other, new BootstrapState(Self, discovery: null, Forming(), other).InitialMembers);
+        Assert.True(InitialCluster.AreEqual(Three,
+            new BootstrapState(Self, discovery: null, Forming() with { State = BootstrapPhase.Formed }, other).InitialMembers!));
     }
 
     [Fact]
     public void State_Joining_AsksOnceWithItsInstance()
     {
-        BootstrapState course = new(Self, Search(), identity: null, given: null);
+        BootstrapState state = new(Self, Discovery(), identity: null, configured: null);
         DiscoveryStep join = new(DiscoveryAction.Join, "", null, ["http://n2"]);
 
-        Assert.Equal(BootstrapTransition.Join, course.Handle(join));
-        course.Joining(77);
+        Assert.Equal(BootstrapTransition.Join, state.Handle(join));
+        state.Joining(77);
 
-        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
+        PeerInfo said = state.RespondToProbe("n2", "n2:1", 0);
         Assert.Equal((NodeStage.Joining, 77UL), (said.Stage, said.Instance));
-        Assert.Equal(BootstrapTransition.None, course.Handle(join));
+        Assert.Equal(BootstrapTransition.None, state.Handle(join));
     }
 
     [Fact]
     public void State_Over_ReportsTheMember()
     {
-        BootstrapState course = new(Self, Search(), Forming() with { State = BootstrapPhase.Formed }, given: null);
+        BootstrapState state = new(Self, Discovery(), Forming() with { State = BootstrapPhase.Formed }, configured: null);
 
-        course.BecameMember(new ClusterId(5), new NodeId(1));
+        state.BecameMember(new ClusterId(5), new NodeId(1));
 
-        PeerInfo said = course.RespondToProbe("n2", "n2:1", 0);
+        PeerInfo said = state.RespondToProbe("n2", "n2:1", 0);
         Assert.Equal((NodeStage.Formed, new ClusterId(5), new NodeId(1), "http://n1"), (said.Stage, said.Cluster, said.Id, said.ClientAddress));
     }
 
-    private static PeerDiscovery Search() => new("n1", "n1:1", life: 11, expect: 3);
+    private static PeerDiscovery Discovery() => new("n1", "n1:1", incarnation: 11, expect: 3);
 
     private static NodeIdentity Forming() => new(new ClusterId(5), new NodeId(1), "n1", BootstrapPhase.Forming, Three);
 }

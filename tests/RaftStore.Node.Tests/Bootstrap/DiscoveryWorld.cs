@@ -4,7 +4,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Tests.Bootstrap;
 
-/// <summary>Nodes that search for each other, with every request and every step in an order drawn from a seed. The formation that follows is simplified: the
+/// <summary>Nodes that discover each other, with every request and every step in an order drawn from a seed. The bootstrap that follows is simplified: the
 /// first initial member starts, each one that is still firm follows, and all become formed together.</summary>
 internal sealed class DiscoveryWorld
 {
@@ -15,10 +15,10 @@ internal sealed class DiscoveryWorld
     {
         _random = new Random(seed);
         _expect = expect;
-        Nodes = [.. Enumerable.Range(1, nodes).Select(i => new SearchNode($"n{i}", new PeerDiscovery($"n{i}", $"n{i}:1", (ulong)i, expect)))];
+        Nodes = [.. Enumerable.Range(1, nodes).Select(i => new DiscoveryNode($"n{i}", new PeerDiscovery($"n{i}", $"n{i}:1", (ulong)i, expect)))];
     }
 
-    public IReadOnlyList<SearchNode> Nodes { get; }
+    public IReadOnlyList<DiscoveryNode> Nodes { get; }
 
     public string[] Names => [.. Nodes.Select(node => node.Name)];
 
@@ -26,25 +26,25 @@ internal sealed class DiscoveryWorld
     public List<Configuration> FormedLists { get; } = [];
 
     /// <summary>A random subset of the nodes.</summary>
-    public string[] ShowSome(SearchNode node) => [.. Names.Where(_ => _random.Next(2) == 0)];
+    public string[] ShowSome(DiscoveryNode node) => [.. Names.Where(_ => _random.Next(2) == 0)];
 
-    public void Run(int steps, Func<SearchNode, string[]> shown)
+    public void Run(int steps, Func<DiscoveryNode, string[]> shown)
     {
         for (int step = 0; step < steps; step++)
         {
-            SearchNode node = Nodes[_random.Next(Nodes.Count)];
+            DiscoveryNode node = Nodes[_random.Next(Nodes.Count)];
             if (_random.Next(4) == 0)
             {
                 Form(node);
             }
             else
             {
-                Search(node, shown);
+                Discovery(node, shown);
             }
         }
     }
 
-    public void RunUntilSettled(Func<SearchNode, string[]> shown)
+    public void RunUntilSettled(Func<DiscoveryNode, string[]> shown)
     {
         for (int rounds = 0; rounds < 100 && !Nodes.All(node => node.Formed is not null || node.Last?.Action == DiscoveryAction.Join); rounds++)
         {
@@ -60,15 +60,15 @@ internal sealed class DiscoveryWorld
             foreach (Configuration other in FormedLists.Where(other => other != one))
             {
                 Assert.DoesNotContain(one.Voters, member => other.FindByName(member.Name) is not null);
-                foreach (SearchNode asker in Nodes.Where(node => one.FindByName(node.Name) is not null))
+                foreach (DiscoveryNode sender in Nodes.Where(node => one.FindByName(node.Name) is not null))
                 {
-                    Assert.DoesNotContain(asker.AskedBeforeFirm, asked => other.FindByName(asked) is not null);
+                    Assert.DoesNotContain(sender.AskedBeforeFirm, asked => other.FindByName(asked) is not null);
                 }
             }
         }
     }
 
-    private void Search(SearchNode node, Func<SearchNode, string[]> shown)
+    private void Discovery(DiscoveryNode node, Func<DiscoveryNode, string[]> shown)
     {
         if (node.Formed is not null)
         {
@@ -78,60 +78,61 @@ internal sealed class DiscoveryWorld
         if (node.ToAsk is null)
         {
             node.Shown = [.. shown(node).Select(name => $"{name}:1")];
-            node.ToAsk = new Queue<string>(node.Search.AddressesToProbe(node.Shown));
-            node.Answers.Clear();
+            node.ToAsk = new Queue<string>(node.Discovery.AddressesToProbe(node.Shown));
+            node.Responses.Clear();
         }
         else if (node.ToAsk.TryDequeue(out string? address))
         {
-            SearchNode? asked = Nodes.FirstOrDefault(other => $"{other.Name}:1" == address);
+            DiscoveryNode? asked = Nodes.FirstOrDefault(other => $"{other.Name}:1" == address);
             if (asked is not null)
             {
                 node.Asked.Add(asked.Name);
             }
 
-            node.Answers.Add(new ProbeResult(address, asked is null ? null : Describe(asked, node), asked is null ? "nobody" : ""));
+            node.Responses.Add(new ProbeResult(address, asked is null ? null : Describe(asked, node), asked is null ? "nobody" : ""));
         }
         else
         {
             node.ToAsk = null;
-            node.Last = node.Search.CompleteRound(node.Answers, node.Shown, "", nowMs: 0);
+            node.Last = node.Discovery.CompleteRound(node.Responses, node.Shown, "", nowMs: 0);
             if (node.Firm is null && node.Last.Action == DiscoveryAction.Bootstrap)
             {
                 node.AskedBeforeFirm = [.. node.Asked];
             }
 
-            node.Firm = node.Last.Action == DiscoveryAction.Bootstrap ? node.Last.InitialMembers : node.Last.Action == DiscoveryAction.Release ? node.Fixed : node.Firm;
+            node.Firm = node.Last.Action == DiscoveryAction.Bootstrap ? node.Last.InitialMembers
+                : node.Last.Action == DiscoveryAction.Release ? node.Fixed : node.Firm;
         }
     }
 
-    private void Form(SearchNode node)
+    private void Form(DiscoveryNode node)
     {
         if (node.Firm is not { } list || node.Formed is not null)
         {
             return;
         }
 
-        SearchNode[] initialMembers = [.. list.Voters.Select(member => Nodes.Single(other => other.Name == member.Name))];
+        DiscoveryNode[] initialMembers = [.. list.Voters.Select(member => Nodes.Single(other => other.Name == member.Name))];
         bool mayFix = node.Name == list.Voters[0].Name
-            ? initialMembers.All(founder => founder.Firm is { } firm && InitialCluster.AreEqual(firm, list))
+            ? initialMembers.All(initial => initial.Firm is { } firm && InitialCluster.AreEqual(firm, list))
             : initialMembers[0].Fixed is { } asked && InitialCluster.AreEqual(asked, list);
         if (node.Fixed is null && mayFix)
         {
             node.Fixed = list;
-            node.Search.Pin(list);
+            node.Discovery.Pin(list);
         }
 
-        if (initialMembers.All(founder => founder.Fixed is { } durable && InitialCluster.AreEqual(durable, list)))
+        if (initialMembers.All(initial => initial.Fixed is { } durable && InitialCluster.AreEqual(durable, list)))
         {
             FormedLists.Add(list);
-            foreach (SearchNode founder in initialMembers)
+            foreach (DiscoveryNode initial in initialMembers)
             {
-                founder.Formed = list;
+                initial.Formed = list;
             }
         }
     }
 
-    private PeerInfo Describe(SearchNode node, SearchNode asker)
+    private PeerInfo Describe(DiscoveryNode node, DiscoveryNode sender)
     {
         PeerInfo self = new()
         {
@@ -156,23 +157,23 @@ internal sealed class DiscoveryWorld
             return self with { Stage = NodeStage.Forming, InitialMembers = durable, IsFirm = true };
         }
 
-        (Configuration? choice, bool isFirm) = node.Search.RespondToProbe(asker.Name, $"{asker.Name}:1", nowMs: 0);
+        (Configuration? choice, bool isFirm) = node.Discovery.RespondToProbe(sender.Name, $"{sender.Name}:1", nowMs: 0);
         return self with { InitialMembers = choice, IsFirm = isFirm };
     }
 }
 
 /// <summary>One node of a <see cref="DiscoveryWorld"/>.</summary>
-internal sealed class SearchNode(string name, PeerDiscovery search)
+internal sealed class DiscoveryNode(string name, PeerDiscovery discovery)
 {
     public string Name { get; } = name;
 
-    public PeerDiscovery Search { get; } = search;
+    public PeerDiscovery Discovery { get; } = discovery;
 
     public Queue<string>? ToAsk { get; set; }
 
     public string[] Shown { get; set; } = [];
 
-    public List<ProbeResult> Answers { get; } = [];
+    public List<ProbeResult> Responses { get; } = [];
 
     public HashSet<string> Asked { get; } = [];
 

@@ -53,10 +53,10 @@ public sealed class PeerDiscoveryTests
     [Fact]
     public void Discovery_FormedClusterResponds_IsJoined()
     {
-        PeerDiscovery search = new("n4", "n4:1", life: 4, expect: 3);
-        PeerInfo member = Sighting("n1", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n1" };
+        PeerDiscovery discovery = new("n4", "n4:1", incarnation: 4, expect: 3);
+        PeerInfo member = InfoOf("n1", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n1" };
 
-        DiscoveryStep step = Round(search, new ProbeResult("n1:1", member, ""), new ProbeResult("n2:1", null, "refused"));
+        DiscoveryStep step = Round(discovery, new ProbeResult("n1:1", member, ""), new ProbeResult("n2:1", null, "refused"));
 
         Assert.Equal((DiscoveryAction.Join, "http://n1"), (step.Action, Assert.Single(step.Clients)));
     }
@@ -64,12 +64,12 @@ public sealed class PeerDiscoveryTests
     [Fact]
     public void Discovery_NodesOfTwoClusters_JoinsNeither()
     {
-        PeerDiscovery search = new("n4", "n4:1", life: 4, expect: 0);
+        PeerDiscovery discovery = new("n4", "n4:1", incarnation: 4, expect: 0);
 
         DiscoveryStep step = Round(
-            search,
-            new ProbeResult("n1:1", Sighting("n1", NodeStage.Formed) with { Cluster = new ClusterId(7) }, ""),
-            new ProbeResult("n2:1", Sighting("n2", NodeStage.Formed) with { Cluster = new ClusterId(8) }, ""));
+            discovery,
+            new ProbeResult("n1:1", InfoOf("n1", NodeStage.Formed) with { Cluster = new ClusterId(7) }, ""),
+            new ProbeResult("n2:1", InfoOf("n2", NodeStage.Formed) with { Cluster = new ClusterId(8) }, ""));
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains("different clusters", step.Detail, StringComparison.Ordinal);
@@ -81,70 +81,70 @@ public sealed class PeerDiscoveryTests
     [InlineData("n2", 5, "n3", "n2 (n2:1) expects 5 initial members, but this node expects 3")]
     public void Discovery_DuplicateNameOrOtherNumber_BootstrapsNothing(string second, int expect, string third, string said)
     {
-        PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 3);
-        ProbeResult[] answers =
+        PeerDiscovery discovery = new("n1", "n1:1", incarnation: 1, expect: 3);
+        ProbeResult[] responses =
         [
-            new("a:1", Sighting(second, NodeStage.Discovering) with { Incarnation = 12, Expect = expect }, ""),
-            new("b:1", Sighting(third, NodeStage.Discovering) with { Incarnation = 13 }, ""),
+            new("a:1", InfoOf(second, NodeStage.Discovering) with { Incarnation = 12, Expect = expect }, ""),
+            new("b:1", InfoOf(third, NodeStage.Discovering) with { Incarnation = 13 }, ""),
         ];
 
-        DiscoveryStep step = Round(search, answers);
-        step = Round(search, answers);
+        DiscoveryStep step = Round(discovery, responses);
+        step = Round(discovery, responses);
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains(said, step.Detail, StringComparison.Ordinal);
     }
 
-    // Its formation cannot end at once, and by then DNS no longer lists the members.
+    // Its bootstrap cannot end at once, and by then DNS no longer lists the members.
     [Fact]
     public void Discovery_FirmButFormedClusterResponds_JoinsIt()
     {
-        PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 2);
+        PeerDiscovery discovery = new("n1", "n1:1", incarnation: 1, expect: 2);
         Configuration choice = InitialCluster.Create([("n1", "n1:1"), ("n2", "n2:1")]);
-        ProbeResult second = new("n2:1", Sighting("n2", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
-        ProbeResult member = new("n5:1", Sighting("n5", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n5" }, "");
-        Round(search, second);
-        Assert.Equal(DiscoveryAction.Bootstrap, Round(search, second).Action);
-        Assert.Equal(DiscoveryAction.Release, Round(search, second, member).Action);
+        ProbeResult second = new("n2:1", InfoOf("n2", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
+        ProbeResult member = new("n5:1", InfoOf("n5", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n5" }, "");
+        Round(discovery, second);
+        Assert.Equal(DiscoveryAction.Bootstrap, Round(discovery, second).Action);
+        Assert.Equal(DiscoveryAction.Release, Round(discovery, second, member).Action);
 
-        Assert.Contains("n5:1", search.AddressesToProbe(["n2:1"]));
-        DiscoveryStep step = search.CompleteRound([second, new ProbeResult("n5:1", null, "no answer in time")], ["n2:1"], "", 0);
+        Assert.Contains("n5:1", discovery.AddressesToProbe(["n2:1"]));
+        DiscoveryStep step = discovery.CompleteRound([second, new ProbeResult("n5:1", null, "no response in time")], ["n2:1"], "", 0);
         Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.StartsWith("found 2 of 2: n1 (n1:1), n2 (n2:1); n5:1 does not respond", step.Detail, StringComparison.Ordinal);
 
-        search.AddressesToProbe(["n2:1"]);
-        Assert.Equal(DiscoveryAction.Join, search.CompleteRound([second, member], ["n2:1"], "", 0).Action);
+        discovery.AddressesToProbe(["n2:1"]);
+        Assert.Equal(DiscoveryAction.Join, discovery.CompleteRound([second, member], ["n2:1"], "", 0).Action);
     }
 
     [Fact]
     public void Discovery_WithoutExpectation_NeverBootstraps()
     {
-        PeerDiscovery search = new("n1", "n1:1", life: 1, expect: 0);
+        PeerDiscovery discovery = new("n1", "n1:1", incarnation: 1, expect: 0);
 
-        DiscoveryStep step = Round(search, new ProbeResult("n2:1", Sighting("n2", NodeStage.Discovering), ""));
+        DiscoveryStep step = Round(discovery, new ProbeResult("n2:1", InfoOf("n2", NodeStage.Discovering), ""));
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains("only joins", step.Detail, StringComparison.Ordinal);
-        Assert.Null(search.RespondToProbe("n2", "n2:1", 0).Choice);
+        Assert.Null(discovery.RespondToProbe("n2", "n2:1", 0).Choice);
     }
 
     [Fact]
     public void Discovery_ProbedDuringARound_ProbesTheSenderFirst()
     {
-        PeerDiscovery search = new("n2", "n2:1", life: 2, expect: 2);
+        PeerDiscovery discovery = new("n2", "n2:1", incarnation: 2, expect: 2);
         Configuration choice = InitialCluster.Create([("n2", "n2:1"), ("n3", "n3:1")]);
-        ProbeResult third = new("n3:1", Sighting("n3", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
-        Round(search, third);
+        ProbeResult third = new("n3:1", InfoOf("n3", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
+        Round(discovery, third);
 
-        search.AddressesToProbe(["n3:1"]);
-        search.RespondToProbe("n1", "n1:1", 0);
-        DiscoveryStep step = search.CompleteRound([third], ["n3:1"], "", 0);
+        discovery.AddressesToProbe(["n3:1"]);
+        discovery.RespondToProbe("n1", "n1:1", 0);
+        DiscoveryStep step = discovery.CompleteRound([third], ["n3:1"], "", 0);
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
-        Assert.Contains("n1:1", search.AddressesToProbe(["n3:1"]));
+        Assert.Contains("n1:1", discovery.AddressesToProbe(["n3:1"]));
     }
 
-    /// <summary>DNS gives everybody different answers that keep changing; in the end it gives everybody the full list.</summary>
+    /// <summary>DNS gives everybody different results that keep changing; in the end it gives everybody the full list.</summary>
     [Theory]
     [InlineData(3, 6)]
     [InlineData(2, 5)]
@@ -172,13 +172,13 @@ public sealed class PeerDiscoveryTests
         Assert.True(single > 20, $"only {single} of 200 runs ended with one cluster");
     }
 
-    private static PeerInfo Sighting(string name, NodeStage stage) =>
+    private static PeerInfo InfoOf(string name, NodeStage stage) =>
         new() { Name = name, Stage = stage, Incarnation = (ulong)name[1] * 100, PeerAddress = $"{name}:1", Expect = stage == NodeStage.Discovering ? 3 : 0 };
 
-    private static DiscoveryStep Round(PeerDiscovery search, params ProbeResult[] answers)
+    private static DiscoveryStep Round(PeerDiscovery discovery, params ProbeResult[] responses)
     {
-        string[] shown = [.. answers.Select(answer => answer.Address)];
-        search.AddressesToProbe(shown);
-        return search.CompleteRound(answers, shown, "", 0);
+        string[] shown = [.. responses.Select(response => response.Address)];
+        discovery.AddressesToProbe(shown);
+        return discovery.CompleteRound(responses, shown, "", 0);
     }
 }

@@ -97,11 +97,11 @@ public sealed class FrameDecoderTests
     [Fact]
     public void TryDecode_ClusterStatus_RoundTrips()
     {
-        ClusterStatusResponse answer = Assert.IsType<ClusterStatusResponse>(Decode(FrameSamples.Frames().Last()));
+        ClusterStatusResponse response = Assert.IsType<ClusterStatusResponse>(Decode(FrameSamples.Frames().Last()));
 
-        ClusterMemberView member = Assert.Single(answer.View!.Members);
+        ClusterMemberView member = Assert.Single(response.View!.Members);
         Assert.Equal(new ClusterMemberView(FrameSamples.Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7)), member);
-        Assert.Equal((true, FrameSamples.From, FrameSamples.Term, 9L), (answer.View.FromLeader, answer.View.Leader, answer.View.Term, answer.View.CommitIndex));
+        Assert.Equal((true, FrameSamples.From, FrameSamples.Term, 9L), (response.View.FromLeader, response.View.Leader, response.View.Term, response.View.CommitIndex));
     }
 
     [Fact]

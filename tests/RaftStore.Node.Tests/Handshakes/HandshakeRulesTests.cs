@@ -67,8 +67,8 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Request_OfANewMemberNotKnownYet_IsAccepted()
     {
-        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"), Members.Find(new NodeId(2))!,
-            PeerChannel.Control);
+        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"),
+            Members.Find(new NodeId(2))!, PeerChannel.Control);
 
         HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, Members), request);
         Assert.Equal("d:1", request.PeerAddress);
@@ -78,8 +78,8 @@ public sealed class HandshakeRulesTests
     public void Request_OfARemovedMember_IsRefusedAsRemoved()
     {
         Configuration without = new([.. Members.Voters.Take(2)], [], [], new NodeId(4));
-        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"), Members.Find(new NodeId(2))!,
-            PeerChannel.Control);
+        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"),
+            Members.Find(new NodeId(2))!, PeerChannel.Control);
 
         Assert.Equal(HandshakeRefusal.Removed, HandshakeRules.Respond(request, Two, without).Refusal);
     }
@@ -95,8 +95,8 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Request_OfAnInitialMember_IsAcceptedBeforeAndAfterBootstrap()
     {
-        PeerIdentity founder = One with { Cluster = ClusterId.None, Id = NodeId.None };
-        HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(founder, "n2");
+        PeerIdentity initial = One with { Cluster = ClusterId.None, Id = NodeId.None };
+        HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(initial, "n2");
 
         HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, members: null), request);
         HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, Members), request);

@@ -4,17 +4,17 @@ namespace RaftStore.Node.Tests.Harness;
 internal static class Fullness
 {
     /// <summary>Leaves this many bytes on every disk, and writes until a write is refused.</summary>
-    public static void Fill(TestCluster cluster, long roomBytes)
+    public static void Fill(TestCluster cluster, long freeBytes)
     {
         foreach (TestNode node in cluster.Nodes)
         {
-            node.Disk.CapacityBytes = node.Disk.UsedBytes + roomBytes;
+            node.Disk.CapacityBytes = node.Disk.UsedBytes + freeBytes;
         }
 
         WriteOutcome outcome = default;
         for (int i = 0; i < 400 && outcome.Reason is RefusalReason.None or RefusalReason.NoLeader or RefusalReason.Overloaded; i++)
         {
-            // Until the others have reported full disks too, the leader tries to hand over.
+            // Until the others have reported full disks too, the leader tries to transfer leadership.
             cluster.Run(outcome.Reason == RefusalReason.None ? 0 : 50);
             outcome = cluster.Await(cluster.Write(cluster.Nodes[0], $"full{i}", new string('x', 4000)));
         }

@@ -6,7 +6,6 @@ using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
-using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
@@ -22,9 +21,7 @@ internal static class Tampering
     public static void Corrupt(TestCluster cluster, TestNode node)
     {
         cluster.Run(500);
-        object pass = typeof(Replica).GetField("_pass", Hidden)!.GetValue(node.Replica)!;
-        object store = pass.GetType().GetProperty("Store", Hidden)!.GetValue(pass)!;
-        object state = typeof(KvStore).GetField("_state", Hidden)!.GetValue(store)!;
+        object state = typeof(KvStore).GetField("_state", Hidden)!.GetValue(node.Replica.Store)!;
         PropertyInfo revision = state.GetType().GetProperty("Revision", Hidden)!;
         revision.SetValue(state, (long)revision.GetValue(state)! + 1);
         cluster.Await(cluster.Write(cluster.Nodes.First(other => other.Status.Role == RaftRole.Leader), "corrupted", "x"));

@@ -238,7 +238,7 @@ internal sealed class TestCluster
     /// <summary>Lets time pass until a call ends.</summary>
     public T Await<T>(ValueTask<T> call)
     {
-        RunUntil(() => call.IsCompleted, "an answer");
+        RunUntil(() => call.IsCompleted, "a response");
         return Result(call);
     }
 

@@ -34,7 +34,7 @@ internal sealed class ThreadedCluster : IDisposable
                 return leader;
             }
 
-            // A confirmed read proves that there is a leader. The leader's own status says so at the end of that pass.
+            // A confirmed read proves that there is a leader. The leader's own status says so at the end of that iteration.
             await _machines[0].Replica.ConfirmReadAsync(NodeClock.SystemMs + 1000);
         }
     }

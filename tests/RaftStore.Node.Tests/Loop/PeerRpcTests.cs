@@ -10,9 +10,9 @@ public sealed class PeerRpcTests
     private readonly TestCluster _cluster = new(3);
     private readonly TestNode _leader;
     private readonly TestNode _asking;
-    private ClusterStatusRequest? _question;
+    private ClusterStatusRequest? _request;
 
-    // The leader gets the request, but its answers are lost.
+    // The leader gets the request, but its responses are lost.
     public PeerRpcTests()
     {
         _leader = _cluster.RunUntilLeader();
@@ -22,7 +22,7 @@ public sealed class PeerRpcTests
         {
             if (to == _leader.Id && decoder.TryDecode(from, channel, frame, out Message? message) is null)
             {
-                _question = message as ClusterStatusRequest ?? _question;
+                _request = message as ClusterStatusRequest ?? _request;
             }
 
             return frame[12] != (byte)FrameKind.ClusterStatusResponse;
@@ -47,17 +47,17 @@ public sealed class PeerRpcTests
         ValueTask<ClusterView> call = _asking.Replica.DescribeClusterAsync(_cluster.NowMs + 400);
         _cluster.Settle();
 
-        Answer(new AdminResponse(_leader.Id, _asking.Id, _question!.Term, _question.Id, Outcome: null));
+        Answer(new AdminResponse(_leader.Id, _asking.Id, _request!.Term, _request.Id, Outcome: null));
         _cluster.Settle();
         Assert.False(call.IsCompleted);
 
         _cluster.Filter = null;
-        Answer(new ClusterStatusResponse(_leader.Id, _asking.Id, _question.Term, _question.Id,
-            new ClusterView(FromLeader: true, _leader.Id, _question.Term, 0, [])));
+        Answer(new ClusterStatusResponse(_leader.Id, _asking.Id, _request.Term, _request.Id,
+            new ClusterView(FromLeader: true, _leader.Id, _request.Term, 0, [])));
         _cluster.Settle();
         Assert.True(TestCluster.Result(call).FromLeader);
     }
 
-    private void Answer(Message answer)
-        => _cluster.Send(answer.From, answer.To, PeerChannel.Control, MessageEncoder.Encode(TestCluster.ClusterId, answer, out _));
+    private void Answer(Message response)
+        => _cluster.Send(response.From, response.To, PeerChannel.Control, MessageEncoder.Encode(TestCluster.ClusterId, response, out _));
 }

@@ -35,10 +35,10 @@ public sealed class AdminRouterTests
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode asked = cluster.Followers[0];
-        (PeerChannel Channel, byte[] Frame)? question = null;
+        (PeerChannel Channel, byte[] Frame)? request = null;
         cluster.Filter = (_, _, channel, frame) =>
         {
-            question = frame[12] == (byte)FrameKind.AdminRequest ? (channel, frame.ToArray()) : question;
+            request = frame[12] == (byte)FrameKind.AdminRequest ? (channel, frame.ToArray()) : request;
             return frame[12] != (byte)FrameKind.AdminResponse;
         };
         ValueTask<AdminOutcome> call = asked.Replica.ChangeMembershipAsync(Newcomer, cluster.NowMs + TimeoutMs);
@@ -47,7 +47,7 @@ public sealed class AdminRouterTests
         Assert.False(call.IsCompleted);
 
         cluster.Filter = null;
-        Assert.Null(leader.Replica.Receive(asked.Id, question!.Value.Channel, question.Value.Frame));
+        Assert.Null(leader.Replica.Receive(asked.Id, request!.Value.Channel, request.Value.Frame));
 
         AdminOutcome outcome = cluster.Await(call);
         Assert.Equal(AdminResult.Done, outcome.Result);
@@ -61,10 +61,10 @@ public sealed class AdminRouterTests
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode asked = cluster.Followers[0];
-        (PeerChannel Channel, byte[] Frame)? question = null;
+        (PeerChannel Channel, byte[] Frame)? request = null;
         cluster.Filter = (_, _, channel, frame) =>
         {
-            question = frame[12] == (byte)FrameKind.AdminRequest ? (channel, frame.ToArray()) : question;
+            request = frame[12] == (byte)FrameKind.AdminRequest ? (channel, frame.ToArray()) : request;
             return frame[12] != (byte)FrameKind.AdminResponse;
         };
         ValueTask<AdminOutcome> call = asked.Replica.ChangeMembershipAsync(Newcomer, cluster.NowMs + TimeoutMs);
@@ -74,7 +74,7 @@ public sealed class AdminRouterTests
         leader.Start();
         cluster.Filter = null;
 
-        Assert.Null(leader.Replica.Receive(asked.Id, question!.Value.Channel, question.Value.Frame));
+        Assert.Null(leader.Replica.Receive(asked.Id, request!.Value.Channel, request.Value.Frame));
         cluster.Settle();
         Assert.Equal((RaftRole.Follower, term), (leader.Status.Role, leader.Status.Term));
 

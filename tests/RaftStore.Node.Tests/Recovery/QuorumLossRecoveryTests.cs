@@ -72,10 +72,10 @@ public sealed class QuorumLossRecoveryTests
     {
         MemoryFileSystem disk = new();
         ClusterId id = new(7);
-        Member founder = new(new NodeId(1), "n1", "127.0.0.1:7501", "");
+        Member initial = new(new NodeId(1), "n1", "127.0.0.1:7501", "");
         using DataDirectory directory = DataDirectory.Open(disk, "grown");
-        directory.WriteIdentity(new NodeIdentity(id, founder.Id, founder.Name, BootstrapPhase.Formed, new Configuration([founder])));
-        Configuration grown = new([founder, new Member(new NodeId(2), "n2", "127.0.0.1:7502", "")], [],
+        directory.WriteIdentity(new NodeIdentity(id, initial.Id, initial.Name, BootstrapPhase.Formed, new Configuration([initial])));
+        Configuration grown = new([initial, new Member(new NodeId(2), "n2", "127.0.0.1:7502", "")], [],
             [new Member(new NodeId(3), "n3", "127.0.0.1:7503", "")], NodeId.None);
         using (WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, id, new WalOptions { SegmentBytes = 64 << 10 }, EntryId.Zero, out _))
         {
@@ -84,14 +84,14 @@ public sealed class QuorumLossRecoveryTests
                 EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 0, EntryKind.Configuration, [ConfigurationCodec.Encode(grown)]),
                 EntryBatch.Seal(new EntryId(2, 1), clusterTimeMs: 5, EntryKind.Command, [PutCommand.Encode("a"u8, "1"u8)]),
             ];
-            log.Append(new PersistRequest { Token = new PersistToken(1), HardState = new HardState(1, founder.Id), Batches = batches, CommitIndex = 1 });
+            log.Append(new PersistRequest { Token = new PersistToken(1), HardState = new HardState(1, initial.Id), Batches = batches, CommitIndex = 1 });
             log.Sync();
         }
 
         QuorumLossRecovery state = QuorumLossRecovery.Read(disk, directory);
 
         Assert.Equal(["n1", "n2", "n3"], state.Members.Members.Select(member => member.Name));
-        Assert.False(state.Members.IsSoleVoter(founder.Id));
+        Assert.False(state.Members.IsSoleVoter(initial.Id));
         Assert.Equal((new EntryId(2, 1), 1L, 1L, 2L), (state.Last, state.CommitIndex, state.CommittedRevision, state.Store.Current.Revision));
     }
 

@@ -44,8 +44,8 @@ public sealed class HeldAcknowledgementTests
 
         _cluster[2].Step();
         _cluster[2].Step();
-        AppendEntriesResponse answer = Assert.Single(_acknowledged);
-        Assert.Equal((2, 1, SecondLeader), (answer.Term, answer.MatchIndex, answer.To));
+        AppendEntriesResponse response = Assert.Single(_acknowledged);
+        Assert.Equal((2, 1, SecondLeader), (response.Term, response.MatchIndex, response.To));
     }
 
     [Fact]
@@ -57,8 +57,8 @@ public sealed class HeldAcknowledgementTests
 
         _cluster[2].Step();
         _cluster[2].Step();
-        AppendEntriesResponse answer = Assert.Single(_acknowledged);
-        Assert.Equal((1, 2, FirstLeader), (answer.Term, answer.MatchIndex, answer.To));
+        AppendEntriesResponse response = Assert.Single(_acknowledged);
+        Assert.Equal((1, 2, FirstLeader), (response.Term, response.MatchIndex, response.To));
     }
 
     private void Append(Replica follower, NodeId leader, params EntryId[] entries)

@@ -13,7 +13,7 @@ public sealed class NodeCapacityTests
     {
         TestCluster cluster = new(3, segmentBytes: 256 << 10);
         cluster.RunUntilLeader();
-        Fullness.Fill(cluster, roomBytes: 200 << 10);
+        Fullness.Fill(cluster, freeBytes: 200 << 10);
         Assert.All(Enumerable.Range(0, 50),
             i => Assert.Equal(RefusalReason.None, Do(cluster, DeleteCommand.Encode(System.Text.Encoding.ASCII.GetBytes($"full{i}"))).Reason));
 
@@ -40,7 +40,7 @@ public sealed class NodeCapacityTests
             Assert.True(outcome.Certainty == WriteCertainty.Applied || outcome.Reason is RefusalReason.NoLeader or RefusalReason.Overloaded, $"{outcome}");
         }
 
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != full, "a leader with room");
+        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != full, "a leader with capacity");
         Assert.Equal(term + 1, cluster.Leader.Status.Term);
         Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(full, "last", "1")).Certainty);
     }
@@ -115,11 +115,11 @@ public sealed class NodeCapacityTests
     [InlineData(3)]
     [InlineData(5)]
     [InlineData(9)]
-    public void FullDisk_AFifthDeleted_AcceptsPutsAgain(int roomMiB)
+    public void FullDisk_AFifthDeleted_AcceptsPutsAgain(int freeMiB)
     {
         TestCluster cluster = new(1, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
-        node.Disk.CapacityBytes = node.Disk.UsedBytes + (roomMiB << 20);
+        node.Disk.CapacityBytes = node.Disk.UsedBytes + (freeMiB << 20);
         int count = 0;
         while (cluster.Await(cluster.Write(node, $"k{count:D4}", new string('x', 4000))).Reason == RefusalReason.None)
         {
@@ -127,7 +127,7 @@ public sealed class NodeCapacityTests
             cluster.Run(20);
         }
 
-        Assert.InRange(count * 4000L, (roomMiB << 20) / 5, roomMiB << 20);
+        Assert.InRange(count * 4000L, (freeMiB << 20) / 5, freeMiB << 20);
         KeyRange oldest = new("k"u8.ToArray(), System.Text.Encoding.ASCII.GetBytes($"k{count / 5:D4}"));
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
         Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(node.Replica.View!.Revision)).Result.Status);
@@ -142,7 +142,7 @@ public sealed class NodeCapacityTests
     [InlineData(3)]
     [InlineData(5)]
     [InlineData(9)]
-    public void FullDisks_SnapshotsSlowerThanWrites_AQuarterDeletedIsEnough(int roomMiB)
+    public void FullDisks_SnapshotsSlowerThanWrites_AQuarterDeletedIsEnough(int freeMiB)
     {
         TestCluster cluster = new(3, options => new NodeOptions
         {
@@ -152,7 +152,7 @@ public sealed class NodeCapacityTests
             SnapshotLogBytes = 256 << 10
         }, segmentBytes: 256 << 10, keptBytes: 1 << 30);
         cluster.RunUntilLeader();
-        Assert.All(cluster.Nodes, node => node.Disk.CapacityBytes = node.Disk.UsedBytes + (roomMiB << 20));
+        Assert.All(cluster.Nodes, node => node.Disk.CapacityBytes = node.Disk.UsedBytes + (freeMiB << 20));
         int count = 0;
         for (int refused = 0; refused < 20;)
         {

@@ -3,7 +3,7 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests.Runtime;
 
-/// <summary>One node's disk hangs while its network works: what a majority has on disk is applied and answered without it.</summary>
+/// <summary>One node's disk hangs while its network works: what a majority has on disk is applied and acknowledged without it.</summary>
 public sealed class NodeHangingDiskTests
 {
     [Fact]

@@ -149,7 +149,7 @@ public sealed class NodeLimitsTests
     {
         TestCluster cluster = new(3, segmentBytes: 256 << 10);
         cluster.RunUntilLeader();
-        Fullness.Fill(cluster, roomBytes: 0);
+        Fullness.Fill(cluster, freeBytes: 0);
         TestNode leader = cluster.Leader;
         Assert.False(leader.Status.HasLogSpace);
         Assert.Equal(RefusalReason.None, cluster.Await(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000)));
@@ -186,9 +186,9 @@ public sealed class NodeLimitsTests
         Assert.False(leader.Status.HasMemory);
         Assert.Equal(2, leader.Replica.Counters.RefusedWrites);
         Assert.Equal(RefusalReason.None, cluster.Await(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000)));
-        byte[][] makeRoom = [DeleteCommand.Encode("a"u8), DeleteRangeCommand.Encode(default), CompactCommand.Encode(1),
+        byte[][] freeSpace = [DeleteCommand.Encode("a"u8), DeleteRangeCommand.Encode(default), CompactCommand.Encode(1),
             SettingsCommand.Encode([new KvSettingChange(KvSetting.All[0], 1 << 20)])];
-        Assert.All(makeRoom, command => Assert.Equal(KvStatus.Done, cluster.Await(leader.Replica.WriteAsync(command, cluster.NowMs + 1000)).Result.Status));
+        Assert.All(freeSpace, command => Assert.Equal(KvStatus.Done, cluster.Await(leader.Replica.WriteAsync(command, cluster.NowMs + 1000)).Result.Status));
         Assert.Equal(WriteCertainty.Applied, cluster.Await(follower.Replica.WriteAsync(DeleteCommand.Encode("a"u8), cluster.NowMs + 1000)).Certainty);
         cluster.Run(10_000);
         Assert.Equal((leader, term), (cluster.Leader, leader.Status.Term));
@@ -239,7 +239,7 @@ public sealed class NodeLimitsTests
         TestCluster cluster = new(1, segmentBytes: 4 << 20);
         TestNode node = cluster.RunUntilLeader();
 
-        // Each pass writes more than the mebibyte that the next segment gains meanwhile.
+        // Each iteration writes more than the mebibyte that the next segment gains meanwhile.
         List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 60).Select(i => cluster.Write(node, $"k{i}", new string('x', 500_000)))];
         bool hadSpace = true;
         cluster.RunUntil(

@@ -21,7 +21,7 @@ public sealed class LoadingTests
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Loading), cluster.Await(cluster.Write(behind, "a", "1")) is var write
             ? (write.Certainty, write.Reason) : default);
         ValueTask<CapturedState?> capture = behind.Replica.CaptureAsync();
-        cluster.RunUntil(() => capture.IsCompleted, "it answers");
+        cluster.RunUntil(() => capture.IsCompleted, "it responds");
         captured = TestCluster.Result(capture);
         Assert.Null(captured);
 
@@ -39,12 +39,12 @@ public sealed class LoadingTests
         ValueTask<RefusalReason> confirmed = behind.Replica.ConfirmReadAsync(cluster.NowMs + 100_000);
         ValueTask<RefusalReason> later = behind.Replica.WaitForRevisionAsync(1_000_000, cluster.NowMs + 100_000);
         ValueTask<CapturedState?> capture = behind.Replica.CaptureAsync();
-        cluster.RunUntil(() => capture.IsCompleted, "it answers");
+        cluster.RunUntil(() => capture.IsCompleted, "it responds");
         CapturedState captured = TestCluster.Result(capture)!;
 
         RunUntilLoading(cluster, behind);
 
-        cluster.RunUntil(() => confirmed.IsCompleted && later.IsCompleted, "both are answered");
+        cluster.RunUntil(() => confirmed.IsCompleted && later.IsCompleted, "both complete");
         Assert.Equal(RefusalReason.Loading, TestCluster.Result(later));
 
         // A snapshot of the old state being sent to a slow client would keep all of it in memory.

@@ -144,7 +144,7 @@ public sealed class NodeSnapshotTests
         cluster.Heal();
         cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
 
-        Assert.True(count > 30, $"only {count} chunks and answers");
+        Assert.True(count > 30, $"only {count} chunks and responses");
         Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
     }
 

@@ -36,13 +36,13 @@ public sealed class SecondSnapshotTests
         behind.IsPaused = true;
         InstallSnapshot second = Next(cluster);
         long length = second.Snapshot.LengthBytes;
-        List<InstallSnapshotResponse> answers = [];
+        List<InstallSnapshotResponse> responses = [];
         cluster.Filter = (from, to, channel, frame) =>
         {
             new FrameDecoder(TestCluster.ClusterId, to).TryDecode(from, channel, frame, out Message? message);
-            if (message is InstallSnapshotResponse answer && answer.LastIncluded == second.Snapshot.LastIncluded)
+            if (message is InstallSnapshotResponse response && response.LastIncluded == second.Snapshot.LastIncluded)
             {
-                answers.Add(answer);
+                responses.Add(response);
             }
 
             return true;
@@ -52,9 +52,9 @@ public sealed class SecondSnapshotTests
         behind.Replica.SnapshotWorker.Enqueue(new ReceiveJob(second));
         behind.Replica.SnapshotWorker.Enqueue(new ReceiveJob(second with { OffsetBytes = length - 1, Data = second.Data[^1..] }));
         behind.IsPaused = false;
-        cluster.CreepUntil(() => answers.Count > 0);
+        cluster.CreepUntil(() => responses.Count > 0);
 
-        Assert.Equal((length, true), (answers[0].NextOffsetBytes, answers[0].IsChecking));
+        Assert.Equal((length, true), (responses[0].NextOffsetBytes, responses[0].IsChecking));
         Assert.NotNull(behind.Status.Loading);
         AssertCatchesUp(cluster, behind);
     }

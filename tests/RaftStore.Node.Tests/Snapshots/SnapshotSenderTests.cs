@@ -183,7 +183,7 @@ public sealed class SnapshotSenderTests
         Assert.Equal(0, rate.WaitMs(5000));
     }
 
-    // Defect: answers to requests were mistaken for losses, and the window was sent again and again, until nothing else passed the link.
+    // Defect: responses to probes were mistaken for losses, and the window was sent again and again, until nothing else passed the link.
     [Theory]
     [InlineData(50, 110)]
     [InlineData(400, 110)]
@@ -192,7 +192,7 @@ public sealed class SnapshotSenderTests
     {
         SnapshotSender send = Make(10_000);
         Queue<(long ArrivesMs, long Offset, int Bytes)> link = new();
-        Queue<(long ArrivesMs, long Held)> answers = new();
+        Queue<(long ArrivesMs, long Held)> responses = new();
         long held = 0;
         long sent = 0;
         long freeMs = 0;
@@ -203,13 +203,13 @@ public sealed class SnapshotSenderTests
             {
                 link.Dequeue();
                 held = chunk.Offset <= held ? Math.Max(held, chunk.Offset + chunk.Bytes) : held;
-                answers.Enqueue((nowMs + delayMs, held));
+                responses.Enqueue((nowMs + delayMs, held));
             }
 
-            while (answers.TryPeek(out var answer) && answer.ArrivesMs <= nowMs)
+            while (responses.TryPeek(out var response) && response.ArrivesMs <= nowMs)
             {
-                answers.Dequeue();
-                send.Acknowledged(answer.Held, isChecking: false, nowMs);
+                responses.Dequeue();
+                send.Acknowledged(response.Held, isChecking: false, nowMs);
             }
 
             for (send.Tick(nowMs); send.CanSend; send.Sent(send.NextBytes, nowMs))

@@ -131,7 +131,7 @@ public sealed class ApplierTests
             leader = cluster.RunUntilLeader();
         }
 
-        // It applies one entry per pass, and gets five new ones before the next.
+        // It applies one entry per iteration, and gets five new ones before the next.
         TestNode slow = cluster[1];
         slow.UsPerStep = 1_000_000;
         for (int round = 0; round < 20; round++)

@@ -24,7 +24,7 @@ public sealed class CompletionTests
     public async Task Dispatch_ManyWaiters_UsesFewWorkItems()
     {
         const int count = 130;
-        int pumpThread = Environment.CurrentManagedThreadId;
+        int loopThread = Environment.CurrentManagedThreadId;
         CountdownEvent left = new(count);
         HashSet<int> threads = [];
         _batch.Mode = ResumeMode.SomeInline;
@@ -32,7 +32,7 @@ public sealed class CompletionTests
         {
             ReadWaiter waiter = _pool.Rent();
             ValueTask<RefusalReason> task = waiter.CreateTask();
-            WhenAnswered(task, () =>
+            WhenCompleted(task, () =>
             {
                 Assert.Equal(RefusalReason.None, task.GetAwaiter().GetResult());
                 lock (threads)
@@ -48,7 +48,7 @@ public sealed class CompletionTests
         _batch.Dispatch();
 
         Assert.True(left.Wait(TimeSpan.FromSeconds(20)));
-        Assert.DoesNotContain(pumpThread, threads);
+        Assert.DoesNotContain(loopThread, threads);
         Assert.Equal(3, _batch.WorkItemCount);
         await Task.CompletedTask;
     }
@@ -57,7 +57,7 @@ public sealed class CompletionTests
     public void Dispatch_ResumeOnEventLoop_RunsHereForALimitedTime()
     {
         const int count = 5;
-        int pumpThread = Environment.CurrentManagedThreadId;
+        int loopThread = Environment.CurrentManagedThreadId;
         CountdownEvent left = new(count);
         int here = 0;
         _batch.Mode = ResumeMode.SomeInline;
@@ -65,9 +65,9 @@ public sealed class CompletionTests
         {
             ReadWaiter waiter = _pool.Rent();
             waiter.ResumeOn = ResumeOn.EventLoop;
-            WhenAnswered(waiter.CreateTask(), () =>
+            WhenCompleted(waiter.CreateTask(), () =>
             {
-                if (Environment.CurrentManagedThreadId == pumpThread && ++here == 2)
+                if (Environment.CurrentManagedThreadId == loopThread && ++here == 2)
                 {
                     // It breaks its promise to be quick, but the others must not have to wait for the next iteration.
                     long startedTicks = Stopwatch.GetTimestamp();
@@ -139,7 +139,7 @@ public sealed class CompletionTests
         ReadWaiter waiter = _pool.Rent();
         ValueTask<RefusalReason> task = waiter.CreateTask();
         TaskCompletionSource<string?> seen = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        WhenAnsweredInContext(task, () => seen.SetResult(local.Value));
+        WhenCompletedInContext(task, () => seen.SetResult(local.Value));
         _batch.Add(waiter, RefusalReason.None);
         _batch.Dispatch();
 
@@ -147,9 +147,9 @@ public sealed class CompletionTests
     }
 
     /// <summary>Awaits as server code does, without the context that xUnit gives a test.</summary>
-    private static void WhenAnswered(ValueTask<RefusalReason> task, Action next) => task.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(next);
+    private static void WhenCompleted(ValueTask<RefusalReason> task, Action next) => task.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(next);
 
-    private static void WhenAnsweredInContext(ValueTask<RefusalReason> task, Action next) => task.ConfigureAwait(false).GetAwaiter().OnCompleted(next);
+    private static void WhenCompletedInContext(ValueTask<RefusalReason> task, Action next) => task.ConfigureAwait(false).GetAwaiter().OnCompleted(next);
 
     private static RefusalReason ResultOf(ValueTask<RefusalReason> task) => task.GetAwaiter().GetResult();
 }

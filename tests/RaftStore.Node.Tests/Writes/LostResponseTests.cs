@@ -4,7 +4,7 @@ using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests.Writes;
 
-/// <summary>Forwarded writes that are lost on the way, or whose answers are.</summary>
+/// <summary>Forwarded writes that are lost on the way, or whose responses are.</summary>
 public sealed class LostResponseTests
 {
     private const int SoonMs = 400;
@@ -98,7 +98,7 @@ public sealed class LostResponseTests
         cluster.Run(SoonMs);
         Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(write));
 
-        // It was only late, and its caller already has another answer.
+        // It was only late, and its caller already has another response.
         cluster.Replay(follower.Id, leader.Id, PeerChannel.Bulk, lost!);
         cluster.Run(SoonMs);
         Assert.Equal(2, cluster.Await(cluster.Write(follower, "a", "w")).Result.Version);

@@ -143,8 +143,7 @@ public sealed class DivergenceApiTests
     {
         const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public;
         object node = server.Service<NodeHost>().Replica!;
-        object pass = node.GetType().GetField("_pass", Hidden)!.GetValue(node)!;
-        object store = pass.GetType().GetProperty("Store", Hidden)!.GetValue(pass)!;
+        object store = node.GetType().GetProperty("Store", Hidden)!.GetValue(node)!;
         object state = store.GetType().GetField("_state", Hidden)!.GetValue(store)!;
         PropertyInfo revision = state.GetType().GetProperty("Revision", Hidden)!;
         revision.SetValue(state, (long)revision.GetValue(state)! + 1);
