@@ -101,7 +101,8 @@ public sealed class FrameDecoderTests
 
         ClusterMemberView member = Assert.Single(response.View!.Members);
         Assert.Equal(new ClusterMemberView(FrameSamples.Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7)), member);
-        Assert.Equal((true, FrameSamples.From, FrameSamples.Term, 9L), (response.View.FromLeader, response.View.Leader, response.View.Term, response.View.CommitIndex));
+        Assert.Equal((true, FrameSamples.From, FrameSamples.Term, 9L),
+            (response.View.FromLeader, response.View.Leader, response.View.Term, response.View.CommitIndex));
     }
 
     [Fact]
