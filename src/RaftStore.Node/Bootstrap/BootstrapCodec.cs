@@ -19,6 +19,7 @@ public static class BootstrapCodec
     /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>
     public const int MaxAddressLength = 260;
 
+    /// <summary>Encodes a status as a <see cref="BootstrapMessage"/>.</summary>
     public static byte[] Encode(BootstrapStatus status)
     {
         return ProtobufMessages.Encode(new BootstrapMessage

@@ -90,7 +90,7 @@ public sealed record MemberStatusRecord
     public bool LacksMemory { get; init; }
 }
 
-/// <summary>A <see cref="Raft.Member"/>.</summary>
+/// <summary>A <see cref="Raft.Membership.Member"/>.</summary>
 [ProtoContract]
 public sealed record MemberRecord
 {

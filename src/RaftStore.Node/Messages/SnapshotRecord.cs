@@ -23,7 +23,7 @@ public sealed record SnapshotRecord
     [ProtoMember(4)]
     public long LengthBytes { get; init; }
 
-    /// <summary>The configuration, as encoded by <see cref="Raft.ConfigurationCodec"/>, as in the log and in snapshot files.</summary>
+    /// <summary>The configuration, as encoded by <see cref="Raft.Membership.ConfigurationCodec"/>, as in the log and in snapshot files.</summary>
     [ProtoMember(5)]
     public ReadOnlyMemory<byte> Configuration { get; init; }
 }

@@ -2,10 +2,11 @@ using RaftStore.Kv.Store;
 using RaftStore.Node.Jobs;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Waiters;
+using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Runs one iteration at a time: handles the inputs, ticks the core, processes its <see cref="Ready"/>, and applies committed entries for a few
+/// <summary>Runs one iteration at a time: handles the inputs, ticks the core, processes its <see cref="Raft.State.Ready"/>, and applies committed entries for a few
 /// milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {

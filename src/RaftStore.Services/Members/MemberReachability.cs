@@ -1,6 +1,7 @@
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Errors;

@@ -1,4 +1,5 @@
 using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 

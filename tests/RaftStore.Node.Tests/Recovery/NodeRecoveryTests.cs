@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
@@ -44,7 +45,7 @@ public sealed class NodeRecoveryTests
         MemoryFileSystem disk = new();
         Configuration initialMembers = new([new Member(new NodeId(1), "n1", "h:1", "u")]);
         Configuration grown = new([.. initialMembers.Voters, new Member(new NodeId(2), "n2", "h:2", "u")]);
-        ReadOnlyMemory<byte> put = Kv.PutCommand.Encode("a"u8, new byte[60]);
+        ReadOnlyMemory<byte> put = PutCommand.Encode("a"u8, new byte[60]);
         EntryBatch[] batches =
         [
             EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 10, EntryKind.Command, [put]),

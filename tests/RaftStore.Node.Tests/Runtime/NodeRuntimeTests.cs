@@ -1,6 +1,12 @@
 using System.Collections.Concurrent;
+using RaftStore.Client;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
@@ -29,8 +35,8 @@ public sealed class NodeRuntimeTests
                 Assert.Equal(i + 1, outcome.Result.Version);
                 Assert.Equal(RefusalReason.None, await replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
                 threads.TryAdd(Thread.CurrentThread.Name ?? "", true);
-                Kv.Reads.KvView view = replica.View!;
-                Assert.True(view.TryGet(System.Text.Encoding.UTF8.GetBytes($"c{client}"), view.Revision, out Kv.KvItem item));
+                KvView view = replica.View!;
+                Assert.True(view.TryGet(System.Text.Encoding.UTF8.GetBytes($"c{client}"), view.Revision, out KvItem item));
                 Assert.Equal($"{i}", System.Text.Encoding.UTF8.GetString(item.Value.Span));
             }
         }
@@ -106,7 +112,7 @@ public sealed class NodeRuntimeTests
         }
 
         Task<WriteOutcome> write = leader.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
-        Assert.True(SpinWait.SpinUntil(() => leader.Replica.Counters.Proposals > 0 || leader.Replica.Status.Role != Raft.RaftRole.Leader, Limit));
+        Assert.True(SpinWait.SpinUntil(() => leader.Replica.Counters.Proposals > 0 || leader.Replica.Status.Role != RaftRole.Leader, Limit));
         bool wasProposed = leader.Replica.Counters.Proposals > 0;
 
         leader.Runtime!.Stop(20);
@@ -145,7 +151,7 @@ public sealed class NodeRuntimeTests
         machine.Start();
 
         Assert.True(machine.HasFailed.Wait(Limit));
-        Assert.IsType<Kv.UnknownCommandException>(Assert.IsType<ApplyException>(Assert.Single(machine.Failures)).InnerException);
+        Assert.IsType<UnknownCommandException>(Assert.IsType<ApplyException>(Assert.Single(machine.Failures)).InnerException);
     }
 
     [Fact]
@@ -235,10 +241,10 @@ public sealed class NodeRuntimeTests
     {
         using DataDirectory directory = DataDirectory.Open(disk, "data");
         using WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, TestCluster.ClusterId, new WalOptions { SegmentBytes = 4 << 20 },
-            Raft.EntryId.Zero, out RecoveredLog found);
+            EntryId.Zero, out RecoveredLog found);
         long last = found.Batches.Count > 0 ? found.Batches[^1].LastIndex : 0;
-        Raft.EntryBatch batch = Raft.EntryBatch.Seal(new Raft.EntryId(last + 1, found.HardState.Term), clusterTimeMs: 0, Raft.EntryKind.Command, [command]);
-        log.Append(new Raft.PersistRequest { Token = new Raft.PersistToken(1), Batches = [batch] });
+        EntryBatch batch = EntryBatch.Seal(new EntryId(last + 1, found.HardState.Term), clusterTimeMs: 0, EntryKind.Command, [command]);
+        log.Append(new PersistRequest { Token = new PersistToken(1), Batches = [batch] });
         log.Sync();
     }
 
@@ -246,6 +252,6 @@ public sealed class NodeRuntimeTests
     {
         MemoryFileSystem disk = new();
         disk.CreateDirectory("wal");
-        return WriteAheadLog.Open(disk, "wal", TestCluster.ClusterId, new WalOptions { SegmentBytes = 64 << 10 }, Raft.EntryId.Zero, out _);
+        return WriteAheadLog.Open(disk, "wal", TestCluster.ClusterId, new WalOptions { SegmentBytes = 64 << 10 }, EntryId.Zero, out _);
     }
 }
