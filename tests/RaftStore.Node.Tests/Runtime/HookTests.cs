@@ -1,13 +1,14 @@
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Node.Tests.Snapshots;
+using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Runtime;
 
 public sealed class HookTests
 {
     [Fact]
-    public void Observer_Write_GetsItsCommitAndApplyDurations()
+    public void Observer_Write_GetsItsSyncCommitAndApplyDurations()
     {
         RecordingObserver observer = new();
         TestCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 100);
@@ -20,12 +21,13 @@ public sealed class HookTests
         cluster.Settle();
         cluster.Run(70);
         Assert.Empty(observer.Commits);
-        leader.IsDiskStalled = false;
+        LogCompletion completion = Assert.NotNull(leader.Log.RunOnce());
+        leader.Replica.LogCompleted(completion with { SyncMicroseconds = 1500 });
         cluster.Await(write);
 
         Assert.Equal(TimeSpan.FromMilliseconds(70), Assert.Single(observer.Commits));
         Assert.InRange(Assert.Single(observer.Applies), TimeSpan.FromMicroseconds(100), TimeSpan.FromMilliseconds(1));
-        Assert.NotEmpty(observer.Syncs);
+        Assert.Equal(TimeSpan.FromMicroseconds(1500), Assert.Single(observer.Syncs));
     }
 
     [Fact]
@@ -51,6 +53,7 @@ public sealed class HookTests
         TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         using NodeRuntime notStarted = new(behind.Replica, behind.Log, _ => { }, tuning: tuning);
 
+        cluster.Heal();
         cluster.RunUntil(() => behind.Replica.Counters.SnapshotsInstalled == 1, "the snapshot is installed");
 
         Assert.Equal(1, tuning.Collections);

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using RaftStore.Client;
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Runtime;
