@@ -146,7 +146,7 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
     public sealed class Fixture : IAsyncLifetime
     {
         // Long elections, so that a slow machine does not depose the leader.
-        private static readonly string[] LongElections = ["--heartbeat", "200ms", "--election-timeout-lower", "4s", "--election-timeout-upper", "5s"];
+        private static readonly string[] LongElections = ["--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max", "5s"];
 
         internal TestCluster Cluster { get; private set; } = null!;
 

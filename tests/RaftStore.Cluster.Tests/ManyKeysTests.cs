@@ -24,7 +24,7 @@ public sealed class ManyKeysTests
     public async Task RangeDeletes_OfAllKeys_DoNotDeposeTheLeader()
     {
         int groups = int.Parse(Environment.GetEnvironmentVariable("MANY_KEYS") ?? "100000", CultureInfo.InvariantCulture) / KeysOfGroup;
-        using TestCluster cluster = await TestCluster.StartAsync(3, "--election-timeout-lower", "2s", "--election-timeout-upper", "3s",
+        using TestCluster cluster = await TestCluster.StartAsync(3, "--election-timeout-min", "2s", "--election-timeout-max", "3s",
             "--request-timeout", "2m");
         foreach (TestNode node in cluster.Nodes)
         {

@@ -30,8 +30,8 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
     // a snapshot.
     private static readonly string[] Settings =
     [
-        "--kept-log-size", "0", "--snapshot-log-size", string.Create(CultureInfo.InvariantCulture, $"{(Values - (Missed / 2)) * (long)ValueBytes}"),
-        "--request-timeout", "30s", "--heartbeat", "200ms", "--election-timeout-lower", "4s", "--election-timeout-upper", "6s",
+        "--log-retention-size", "0", "--snapshot-log-size", string.Create(CultureInfo.InvariantCulture, $"{(Values - (Missed / 2)) * (long)ValueBytes}"),
+        "--request-timeout", "30s", "--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max", "6s",
     ];
 
     // Defect: a start kept the snapshot's state and every batch since then in memory, and a received snapshot was loaded next to the old state. Both

@@ -12,8 +12,8 @@ public sealed class MemoryTests
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(4);
 
     // Long elections, because this tests memory and not the speed of the machine.
-    private static readonly string[] LongElections = ["--request-timeout", "30s", "--heartbeat", "200ms", "--election-timeout-lower", "8s",
-        "--election-timeout-upper", "10s"];
+    private static readonly string[] LongElections = ["--request-timeout", "30s", "--heartbeat-interval", "200ms", "--election-timeout-min", "8s",
+        "--election-timeout-max", "10s"];
 
     // Defect: a follower with less memory than its leader ran out, and exited.
     [Fact]

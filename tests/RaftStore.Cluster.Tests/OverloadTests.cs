@@ -19,7 +19,7 @@ public sealed class OverloadTests
     {
         // Long elections, because this tests that heartbeats overtake the load and not how fast the machine is.
         using TestCluster cluster = await TestCluster.StartAsync(
-            3, "--enable-fault-injection", "--request-timeout", "2m", "--heartbeat", "200ms", "--election-timeout-lower", "4s", "--election-timeout-upper",
+            3, "--enable-fault-injection", "--request-timeout", "2m", "--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max",
                 "5s");
         TestNode leader = await cluster.LeaderAsync();
         TestNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];

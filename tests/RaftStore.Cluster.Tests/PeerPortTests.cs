@@ -10,7 +10,7 @@ public sealed class PeerPortTests
     private const byte PreVoteResponse = 2, VoteRequest = 3, Heartbeat = 7, TimeoutNow = 13;
 
     // Long elections, so that a slow machine does not depose the leader.
-    private static readonly string[] LongElections = ["--heartbeat", "200ms", "--election-timeout-lower", "3s", "--election-timeout-upper", "4s"];
+    private static readonly string[] LongElections = ["--heartbeat-interval", "200ms", "--election-timeout-min", "3s", "--election-timeout-max", "4s"];
 
     [Fact]
     public async Task HighestTerm_FromANonMember_IsIgnored()

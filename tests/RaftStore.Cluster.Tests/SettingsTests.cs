@@ -11,10 +11,10 @@ public sealed class SettingsTests
     [InlineData("--peer-listen", "127.0.0.1", "--peer-listen")]
     [InlineData("--cluster", "n1=127.0.0.1:7501,n1=127.0.0.1:7502", "--cluster")]
     [InlineData("--cluster", "n2=127.0.0.1:7502,n3=127.0.0.1:7503", "--cluster")]
-    [InlineData("--heartbeat", "0", "--heartbeat")]
-    [InlineData("--heartbeat", "soon", "--heartbeat")]
+    [InlineData("--heartbeat-interval", "0", "--heartbeat-interval")]
+    [InlineData("--heartbeat-interval", "soon", "--heartbeat-interval")]
     [InlineData("--name", "", "--name")]
-    [InlineData("--value-limit", "1073741824", "--value-limit")]
+    [InlineData("--max-value-size", "1073741824", "--max-value-size")]
     public async Task BadSetting_AtTheStart_IsNamedAndNothingIsWritten(string flag, string value, string named)
     {
         string data = Path.Combine(Path.GetTempPath(), $"raftstore-settings-{Guid.NewGuid():n}");
@@ -34,7 +34,7 @@ public sealed class SettingsTests
         Assert.Equal(0, await server.ExitCodeAsync());
         Assert.All(
             ["--name", "--data", "--listen", "--peer-listen", "--cluster", "--advertise", "--peer-advertise", "--allowed-hosts", "--insecure",
-                "--heartbeat", "--request-timeout", "--value-limit"],
+                "--heartbeat-interval", "--request-timeout", "--max-value-size"],
             flag => Assert.Contains(flag, server.Output, StringComparison.Ordinal));
     }
 }

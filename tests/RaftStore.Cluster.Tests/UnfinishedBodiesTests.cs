@@ -16,7 +16,7 @@ public sealed class UnfinishedBodiesTests
     public async Task UnfinishedPuts_NodeWithLittleMemory_KeepsServing(int count, int valueBytes)
     {
         // Long elections, because this tests memory and not the speed of the machine.
-        using var cluster = new TestCluster(1, "--heartbeat", "200ms", "--election-timeout-lower", "8s", "--election-timeout-upper", "10s");
+        using var cluster = new TestCluster(1, "--heartbeat-interval", "200ms", "--election-timeout-min", "8s", "--election-timeout-max", "10s");
         TestNode node = cluster.Nodes[0];
         node.Start(["env", "DOTNET_GCHeapHardLimit=0x10000000"]);
         await cluster.AllReadyAsync();

@@ -10,7 +10,7 @@ public sealed class MemoryCaseTests : IDisposable
     private static readonly string[] Runner = ["env", "DOTNET_GCHeapHardLimit=0x10000000"];
 
     // Long timeouts, because this tests memory and not the speed of the machine.
-    private static readonly string[] Settings = ["--request-timeout", "50s", "--election-timeout-lower", "3s", "--election-timeout-upper", "4s"];
+    private static readonly string[] Settings = ["--request-timeout", "50s", "--election-timeout-min", "3s", "--election-timeout-max", "4s"];
 
     private readonly List<IDisposable> _owned = [];
     private TestCluster _cluster = null!;
@@ -20,7 +20,7 @@ public sealed class MemoryCaseTests : IDisposable
     [Fact]
     public async Task FullStore_RefusesPutsButIsReadRestartedAndEmptied()
     {
-        await StartAsync(3, "--kept-log-size", "0", "--snapshot-log-size", "64MiB");
+        await StartAsync(3, "--log-retention-size", "0", "--snapshot-log-size", "64MiB");
         TestNode follower = (await _cluster.FollowersAsync())[0];
         TestNode away = (await _cluster.FollowersAsync())[1];
         long term = await _cluster.TermAsync();

@@ -32,7 +32,7 @@ public enum NodePhase
 }
 
 /// <summary>Starts and stops one node: data directory, cluster formation, peers, log, state machine, pump. Any thread may use it.</summary>
-public sealed class NodeHost : IAsyncDisposable
+internal sealed class NodeHost : IAsyncDisposable
 {
     /// <summary>How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.</summary>
     private static readonly TimeSpan DisposeLimit = TimeSpan.FromSeconds(1);
@@ -276,7 +276,7 @@ public sealed class NodeHost : IAsyncDisposable
                 + "another directory");
         }
 
-        if (_settings.AreFoundersGiven && identity.State == BootstrapPhase.Formed
+        if (_settings.AreInitialMembersGiven && identity.State == BootstrapPhase.Formed
             && InitialCluster.DescribeDifference(identity.InitialMembers, founders, "the data directory", "--cluster") is { } difference)
         {
             StartupLog.ListDiffers(_log, difference);

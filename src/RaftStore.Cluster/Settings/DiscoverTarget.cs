@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Settings;
 /// <param name="Name">The DNS name that lists the addresses of all nodes.</param>
 /// <param name="Port">The peer port of all of them.</param>
 /// <param name="Server">The DNS server to ask; null for the system's resolver.</param>
-public sealed record DiscoverTarget(string Name, int Port, IPEndPoint? Server)
+internal sealed record DiscoverTarget(string Name, int Port, IPEndPoint? Server)
 {
     private const string Scheme = "dns://";
     private const string ServerParameter = "server=";

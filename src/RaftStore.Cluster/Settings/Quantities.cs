@@ -39,6 +39,8 @@ internal static class Quantities
         return (milliseconds / unit).ToString(CultureInfo.InvariantCulture) + name;
     }
 
+    private static readonly string[] SizeUnits = ["B", "KiB", "MiB", "GiB", "TiB"];
+
     /// <summary>Reads a number of bytes: digits, optionally followed by <c>B</c>, <c>KiB</c>, <c>MiB</c>, <c>GiB</c> or <c>TiB</c>.</summary>
     public static bool TryParseSize(ReadOnlySpan<char> text, out long bytes)
     {
@@ -60,6 +62,13 @@ internal static class Quantities
                 _ => 0,
             };
         return TryMultiply(text, digits, unit, out bytes);
+    }
+
+    /// <summary>Writes a number of bytes as a whole number of the largest possible unit.</summary>
+    public static string FormatSize(long bytes)
+    {
+        int unit = bytes == 0 ? 0 : Math.Min((int)long.TrailingZeroCount(bytes) / 10, SizeUnits.Length - 1);
+        return (bytes >> (10 * unit)).ToString(CultureInfo.InvariantCulture) + SizeUnits[unit];
     }
 
     private static bool TryMultiply(ReadOnlySpan<char> text, int digits, long unit, out long product)

@@ -1,137 +1,189 @@
 using System.Collections.Immutable;
 using RaftStore.Cluster.Limits;
+using RaftStore.Kv;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>One founder in <c>--cluster</c>.</summary>
-public sealed record Founder(string Name, string PeerAddress);
-
-/// <summary>The server's settings, validated: one member for each flag.</summary>
-public sealed record ServerSettings
+/// <summary>The server's settings. Each row declares one flag: its name, default, range and help. To add a flag, add a row.</summary>
+/// <remarks>Get them from <see cref="SettingsLoader.Load"/>, which checks rules between flags and fills in the defaults that depend on other flags.</remarks>
+/// <param name="Flags">The values that were given.</param>
+internal sealed record ServerSettings(FlagSet Flags)
 {
-    internal static readonly Version DefaultEtcdVersion = new(3, 5, 30);
+    /// <summary>With more initial members, each write would wait for more than eight votes.</summary>
+    public const int MaxInitialMembers = 15;
 
-    /// <summary><c>--name</c>.</summary>
-    public required string Name { get; init; }
+    private const int Second = 1000, Minute = 60 * Second, Hour = 60 * Minute, Million = 1_000_000;
+    private const long KiB = 1L << 10, MiB = 1L << 20, GiB = 1L << 30, TiB = 1L << 40;
 
-    /// <summary><c>--data</c>, as an absolute path.</summary>
-    public required string DataPath { get; init; }
+    /// <summary>The settings when no flag is given, before <see cref="SettingsLoader"/> has filled in the addresses.</summary>
+    public ServerSettings()
+        : this(new FlagSet())
+    {
+    }
 
-    /// <summary><c>--listen</c>: the URLs for clients; at least one.</summary>
-    public required ImmutableArray<string> Listen { get; init; }
+    public string Name { get; init; } = Flags.Text("name", "NAME",
+        "This node's name: 1 to 63 letters, digits, '.', '_' or '-'. Required with --cluster, --join or --discover.", "n1") ?? "n1";
 
-    /// <summary><c>--metrics-listen</c>: URLs that serve only health and metrics, without TLS or login.</summary>
-    public ImmutableArray<string> MetricsListen { get; init; } = [];
+    public string DataPath { get; init; } = Flags.Text("data", "DIRECTORY", "The data directory, created if missing.", "./data/NAME") ?? "";
 
-    /// <summary><c>--peer-listen</c>: host:port for peers.</summary>
-    public required string PeerListen { get; init; }
+    public ImmutableArray<string> Listen { get; init; } = Flags.List("listen", "URL[,URL]",
+        "Where to serve clients: http://ADDRESS:PORT, or https:// with --tls-cert. ADDRESS is an IP address or localhost; port 0 picks a free port.",
+        "http://127.0.0.1:7400");
 
-    /// <summary><c>--cluster</c>, sorted by name; only this node in a cluster of one.</summary>
-    public required ImmutableArray<Founder> InitialMembers { get; init; }
+    public ImmutableArray<string> MetricsListen { get; init; } = Flags.List("metrics-listen", "URL[,URL]",
+        "Where to serve /metrics, /livez, /readyz and /health, and nothing else, without TLS or authentication: http://ADDRESS:PORT.");
+
+    public string PeerListen { get; init; } = Flags.Text("peer-listen", "ADDRESS:PORT",
+        "Where to serve the other nodes.", "this node's entry in --cluster, or 127.0.0.1:7500 without --cluster") ?? "";
+
+    public ImmutableArray<string> ClusterEntries { get; } = Flags.List("cluster", "NAME=HOST:PORT,...",
+        "The initial members of a new cluster and their peer addresses, including this node. Give all of them the same list.", "a cluster of this node alone");
+
+    public ImmutableArray<string> Join { get; init; } = Flags.List("join", "URL[,URL]",
+        "Joins a running cluster: the client URLs of some of its members. The node catches up as a learner, then becomes a voter. A node that has already "
+        + "joined simply restarts. Not with --cluster or --discover.");
+
+    public string? JoinToken { get; } = Flags.FileContent("join-token-file",
+        "A file with a token that has the permission 'members', to join a cluster with authentication. Without it, the cluster sees this node's certificate.");
+
+    public string? DiscoverUrl { get; } = Flags.Text("discover", "dns://NAME:PORT",
+        "Finds the other nodes through DNS: the A and AAAA records of NAME, with PORT as the peer port of all of them. The node joins the cluster that it "
+        + "finds, or bootstraps one with --bootstrap-expect. Later, this only helps to find members that have moved. Add ?server=ADDRESS:PORT to ask "
+        + "that DNS server instead of the system's resolver. Not with --cluster or --join.");
+
+    public int BootstrapExpect { get; } = Flags.Number("bootstrap-expect", 0, 1, MaxInitialMembers,
+        "How many new nodes --discover must find, including this one, before they bootstrap a cluster; the same number on all. If there are more, the first "
+        + "by name are the initial members and the others join. Without it, this node only joins.");
+
+    public string Advertise { get; init; } = Flags.Text("advertise", "URL", "The URL of this node that clients are given.", "the first of --listen") ?? "";
+
+    public string PeerAdvertise { get; init; } = Flags.Text("peer-advertise", "HOST:PORT",
+        "Where other nodes reach this one.", "--peer-listen, or this node's entry in --cluster if --peer-listen means every address") ?? "";
+
+    public ImmutableArray<string> AllowedHosts { get; } = Flags.List("allowed-hosts", "HOST[,HOST]",
+        "More host names that clients may use over HTTP/1.1 without TLS; * accepts any. IP addresses, localhost and the host of --advertise always work.");
+
+    public string? TlsCertificate { get; } = Flags.Text("tls-cert", "FILE",
+        "The certificate for clients, in PEM: this node's, then any intermediate ones. --listen must then use https://. All certificate files are reloaded "
+        + "when they change.");
+
+    public string? TlsKey { get; } = Flags.Text("tls-key", "FILE", "The key of --tls-cert.");
+
+    public string? TlsClientCa { get; } = Flags.Text("tls-client-ca", "FILE", "The CAs of client certificates. Without it, clients are not asked for one.");
+
+    public bool RequiresClientCertificates { get; } = Flags.Choice("tls-client-auth", ["optional", "required"],
+        "Whether clients must have a certificate from --tls-client-ca.") == "required";
+
+    public string? PeerTlsCertificate { get; } = Flags.Text("peer-tls-cert", "FILE",
+        "The certificate for the other nodes. It must name this node: its --name, or the host of its address. Either all nodes have one, or none.");
+
+    public string? PeerTlsKey { get; } = Flags.Text("peer-tls-key", "FILE", "The key of --peer-tls-cert.");
+
+    public string? PeerTlsCa { get; } = Flags.Text("peer-tls-ca", "FILE", "The CAs of the other nodes' certificates.");
+
+    public ImmutableArray<string> TrustedPeers { get; } = Flags.List("peer-trust", "NAME,...",
+        "Accepts these certificate names as members that joined while this node was down. Only needed if every other member that it knows is gone.");
+
+    public long LoginMs { get; } = Flags.Duration("login-ttl", 12 * Hour, Second, 500 * Hour, "How long a login lasts. Then clients log in again.");
+
+    public string? AuditPath { get; } = Flags.Text("audit-log", "FILE",
+        "Writes a line for each request to this file: the caller, its address, the action, the keys and the outcome, but never a value.");
+
+    public long MaxAuditFileBytes { get; } = Flags.Size("audit-log-size", 100 * MiB, 64 * KiB, TiB,
+        "The size at which the audit log is rotated to FILE.1. Ten such files are kept.");
+
+    public bool RefusesWhenAuditLogIsFull { get; } = Flags.Choice("audit-log-full", ["drop", "refuse"],
+        "What to do while the audit log cannot be written: drop its lines, which /metrics counts, or refuse requests.") == "refuse";
+
+    /// <summary>After loading: true only if the flag has allowed an address that other machines can reach.</summary>
+    public bool IsInsecure { get; init; } = Flags.Switch("insecure",
+        "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert.");
+
+    public int HeartbeatMs { get; init; } = Flags.Duration("heartbeat-interval", 100, 10, Minute,
+        "The time between a leader's heartbeats: at most a third of --election-timeout-min.");
+
+    public int MinElectionTimeoutMs { get; init; } = Flags.Duration("election-timeout-min", Second, 30, 10 * Minute,
+        "The shortest time without a leader before a node starts an election.");
+
+    public int MaxElectionTimeoutMs { get; init; } = Flags.Duration("election-timeout-max", 2 * Second, 30, 10 * Minute,
+        "The longest such time. Each node waits a random time between the two.", "twice --election-timeout-min");
+
+    public int RequestTimeoutMs { get; init; } = Flags.Duration("request-timeout", 5 * Second, 10, 10 * Minute,
+        "How long a request may wait for the cluster before it fails with 503 or 504.");
+
+    public int MaxValueBytes { get; init; } = (int)Flags.Size("max-value-size", KvCommand.MaxValueBytes, 1, KvCommand.MaxValueBytes,
+        "The longest value that this node accepts. The cluster has its own limit, the setting valueBytesMax (kvctl settings), 1536KiB at first.");
+
+    public long MaxMemoryBytes { get; init; } = Flags.Size("max-memory", MemoryBudget.DefaultBytes, 128 * MiB, TiB,
+        "This node's memory for keys, history, log, requests, responses and watches. The cluster's quota follows the voter with the least.",
+        "three quarters of the container's limit, or DOTNET_GCHeapHardLimit, or the machine's memory");
+
+    public long QuotaBytes { get; init; } = Flags.Size("quota", 0, 16 * KiB, TiB,
+        "The largest store that this node can hold. When it is reached, the whole cluster is read-only until you end that, as in etcd. Without it, only the "
+        + "cluster's setting quotaBytes applies, which accepts puts again as soon as there is space.");
+
+    public long SnapshotLogBytes { get; init; } = Flags.Size("snapshot-log-size", 256 * MiB, 64 * KiB, TiB,
+        "Takes a snapshot once the log is longer than this and than the last snapshot, or would be slow to replay.");
+
+    public long KeptLogBytes { get; init; } = Flags.Size("log-retention-size", GiB, 0, TiB,
+        "How much log a leader keeps for members that are behind. A member that needs more gets a snapshot.");
+
+    public int RequestsPerSecond { get; init; } = Flags.Number("rate-limit", 0, 0, Million,
+        "Requests per second of one client: a user or token, or an address without one. Further requests get 429. 0 means no limit.");
+
+    public long ClientBytesPerSecond { get; init; } = Flags.Size("byte-rate-limit", 0, KiB, GiB,
+        "Bytes per second that one client may send and receive. Then its requests get 429.");
+
+    public int MaxClientConnections { get; init; } = Flags.Number("client-connection-limit", 0, 1, Million,
+        "The most connections of one address. Further ones are closed at once.");
+
+    public int MaxClientWatches { get; init; } = Flags.Number("client-watch-limit", 0, 1, Million, "The most watches of one client. Further ones get 429.");
+
+    public int MaxConnections { get; init; } = Flags.Number("connection-limit", 16_384, 1, Million,
+        "The most client connections at a time. A further one replaces a connection of the address that holds the most, or is closed.");
+
+    public bool ServesEtcd { get; } = Flags.Choice("etcd-api", ["on", "off"], "Whether etcd's API is served too, on the addresses of --listen.") == "on";
+
+    /// <summary>The default is the version that the differential test compares with.</summary>
+    public Version EtcdVersion { get; } = Flags.Version("etcd-version", new Version(3, 5, 30),
+        "The version that etcd's clients are told, for tools that want a later etcd. It changes no behaviour.");
+
+    public int EtcdProgressMs { get; } = Flags.Duration("etcd-progress-interval", 2 * Second, 100, Hour,
+        "How often an idle watch of etcd's API reports its progress, if it asks for that.");
+
+    public bool InjectsFaults { get; } = Flags.Switch("enable-fault-injection",
+        "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs --insecure "
+        + "if --listen is not on loopback.");
+
+    /// <summary><c>--cluster</c>, parsed and sorted by name; only this node without that flag.</summary>
+    public ImmutableArray<InitialMember> InitialMembers { get; init; } = [];
 
     /// <summary>True if <c>--cluster</c> was given.</summary>
-    public bool AreFoundersGiven { get; init; }
+    public bool AreInitialMembersGiven { get; init; }
 
-    /// <summary><c>--join</c>: URLs of members of the cluster to join; empty if this node founds one.</summary>
-    public ImmutableArray<string> Join { get; init; } = [];
-
-    /// <summary>The token in <c>--join-token-file</c>; null for none.</summary>
-    public string? JoinToken { get; init; }
-
-    /// <summary><c>--discover</c>: where to look for founders or a cluster to join; null if not given.</summary>
+    /// <summary><c>--discover</c>, parsed; null without that flag.</summary>
     public DiscoverTarget? Discover { get; init; }
 
-    /// <summary><c>--bootstrap-expect</c>: how many founders to find; 0 if this node only joins.</summary>
-    public int BootstrapExpect { get; init; }
-
-    /// <summary><c>--advertise</c>, or the first of <see cref="Listen"/>: the URL of this node that clients are given.</summary>
-    public required string Advertise { get; init; }
-
-    /// <summary><c>--peer-advertise</c>, or <see cref="PeerListen"/>.</summary>
-    public required string PeerAdvertise { get; init; }
-
-    /// <summary><c>--allowed-hosts</c>, in addition to loopback names and the hosts of <see cref="Listen"/> and <see cref="Advertise"/>.</summary>
-    public ImmutableArray<string> AllowedHosts { get; init; } = [];
-
-    /// <summary><c>--heartbeat</c>, in milliseconds.</summary>
-    public int HeartbeatMs { get; init; } = 100;
-
-    /// <summary><c>--election-timeout-lower</c>, in milliseconds.</summary>
-    public int MinElectionTimeoutMs { get; init; } = 1000;
-
-    /// <summary><c>--election-timeout-upper</c>, in milliseconds.</summary>
-    public int MaxElectionTimeoutMs { get; init; } = 2000;
-
-    /// <summary><c>--request-timeout</c>, in milliseconds.</summary>
-    public int RequestTimeoutMs { get; init; } = 5000;
-
-    /// <summary><c>--value-limit</c>, in bytes, at most 16 MiB: this node refuses longer values before proposing them. The cluster's own limit is a
-    /// replicated setting.</summary>
-    public int MaxValueBytes { get; init; } = Kv.HardLimits.MaxValueBytes;
-
-    /// <summary><c>--snapshot-log-size</c>: a snapshot is taken once the log is longer than this many bytes.</summary>
-    public long SnapshotLogBytes { get; init; } = 256L << 20;
-
-    /// <summary><c>--kept-log-size</c>: bytes of log kept after a snapshot, for members that are behind.</summary>
-    public long KeptLogBytes { get; init; } = 1L << 30;
-
-    /// <summary><c>--etcd-progress-interval</c>, in milliseconds.</summary>
-    public int EtcdProgressMs { get; init; } = 2000;
-
-    /// <summary><c>--etcd-version</c>: what etcd's clients are told. The default is the version that the differential test compares with.</summary>
-    public Version EtcdVersion { get; init; } = DefaultEtcdVersion;
-
-    /// <summary><c>--quota</c>: the largest store that this node can hold, in bytes; 0 if only the cluster's quota applies.</summary>
-    public long QuotaBytes { get; init; }
-
-    /// <summary><c>--max-memory</c>: this node's memory budget, in bytes.</summary>
-    public long MaxMemoryBytes { get; init; } = MemoryBudget.DefaultBytes;
-
-    /// <summary><c>--byte-rate-limit</c>: bytes per second of one client; 0 for no limit.</summary>
-    public long ClientBytesPerSecond { get; init; }
-
-    /// <summary><c>--client-connection-limit</c>: the most connections of one address; 0 for no limit.</summary>
-    public int MaxClientConnections { get; init; }
-
-    /// <summary><c>--client-watch-limit</c>: the most watches of one client; 0 for no limit.</summary>
-    public int MaxClientWatches { get; init; }
-
-    /// <summary><c>--rate-limit</c>: requests per second of one client; 0 for no limit.</summary>
-    public int RequestsPerSecond { get; init; }
-
-    /// <summary><c>--connection-limit</c>: the most client connections at a time.</summary>
-    public int MaxConnections { get; init; } = 16_384;
-
-    /// <summary><c>--etcd-api</c>: whether etcd's clients are served.</summary>
-    public bool ServesEtcd { get; init; } = true;
-
-    /// <summary><c>--enable-fault-injection</c>: whether <c>/v1/faults</c> is served.</summary>
-    public bool InjectsFaults { get; init; }
-
-    /// <summary><c>--tls-cert</c> and the like: the certificates for clients; null for none.</summary>
+    /// <summary>The certificate files for clients; null without TLS.</summary>
     public TlsPaths? Tls { get; init; }
 
-    /// <summary><c>--tls-client-auth</c>: whether clients must have a certificate.</summary>
-    public bool RequiresClientCertificates { get; init; }
-
-    /// <summary><c>--audit-log</c> and the like; null for no audit log.</summary>
-    public AuditSettings? Audit { get; init; }
-
-    /// <summary><c>--login-ttl</c>, in milliseconds.</summary>
-    public long LoginMs { get; init; } = 12 * 60 * 60 * 1000;
-
-    /// <summary><c>--peer-tls-cert</c> and the like: the certificates for the other nodes; null for none.</summary>
+    /// <summary>The certificate files for the other nodes; null without TLS.</summary>
     public TlsPaths? PeerTls { get; init; }
 
-    /// <summary>The names in the certificates of members that joined while this node was away.</summary>
-    public ImmutableArray<string> TrustedPeers { get; init; } = [];
-
-    /// <summary>True if <c>--insecure</c> allowed an address that other machines can reach.</summary>
-    public bool IsInsecure { get; init; }
+    /// <summary>The audit log's settings; null without an audit log.</summary>
+    public AuditSettings? Audit => AuditPath is null ? null : new AuditSettings(Path.GetFullPath(AuditPath), MaxAuditFileBytes, RefusesWhenAuditLogIsFull);
 }
 
-/// <summary>Where TLS finds its certificates: PEM files.</summary>
-/// <param name="Certificate">The certificate, then those between it and its authority.</param>
-/// <param name="Key">Its key.</param>
-/// <param name="Authorities">The authorities of the other side's certificates; null if none are asked for.</param>
-public sealed record TlsPaths(string Certificate, string Key, string? Authorities);
+/// <summary>An entry of <c>--cluster</c>.</summary>
+internal sealed record InitialMember(string Name, string PeerAddress);
+
+/// <summary>The PEM files of one TLS endpoint.</summary>
+/// <param name="Certificate">The certificate, then any intermediate ones.</param>
+/// <param name="Key">The certificate's key.</param>
+/// <param name="Authorities">The CAs of the other side's certificates; null to ask for none.</param>
+internal sealed record TlsPaths(string Certificate, string Key, string? Authorities);
+
+/// <summary>Where and how to write the audit log.</summary>
+/// <param name="MaxFileBytes">The size at which the file is rotated.</param>
+/// <param name="RefusesWhenFull">True to refuse requests while the file cannot be written; false to drop their lines.</param>
+internal sealed record AuditSettings(string Path, long MaxFileBytes, bool RefusesWhenFull);

@@ -1,130 +1,101 @@
 using System.Collections.Immutable;
-using RaftStore.Cluster.Limits;
 using RaftStore.Node.Bootstrap;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>Makes <see cref="ServerSettings"/> from flags, environment and file, or says which setting is wrong. Writes nothing to disk.</summary>
+/// <summary>Makes <see cref="ServerSettings"/> from flags: checks the rules between them, and fills in defaults that depend on other flags.</summary>
 internal static class SettingsLoader
 {
-    /// <summary>With more founders, each write would wait for more than eight votes, which is slower than it is worth.</summary>
-    private const int MaxInitialMembers = 15;
-
-    private const string DefaultName = "n1";
+    private const int MaxElectionTimeoutMs = 600_000;
     private const string DefaultListen = "http://127.0.0.1:7400";
     private const string DefaultTlsListen = "https://127.0.0.1:7400";
     private const string DefaultPeerListen = "127.0.0.1:7500";
 
-    /// <summary>Checks all settings.</summary>
+    /// <summary>Checks all settings. Writes nothing to disk.</summary>
     /// <exception cref="SettingsException">A setting is malformed, or contradicts another.</exception>
-    public static ServerSettings Validate(SettingsReader reader)
+    public static ServerSettings Load(FlagSet flags)
     {
-        bool insecure = reader.Switch("insecure");
-        ImmutableArray<Founder> listed = InitialMembers(reader);
-        ImmutableArray<string> join = Join(reader, listed);
-        DiscoverTarget? discover = DiscoverySettings.Target(reader);
+        ServerSettings given = new(flags);
+        ImmutableArray<InitialMember> listed = InitialMembers(flags, given.ClusterEntries);
+        ImmutableArray<string> join = Join(flags, given.Join, listed);
+        DiscoverTarget? discover = Discover(flags, given.DiscoverUrl);
         bool joins = !join.IsEmpty || discover is not null;
-        string name = Name(reader, listed);
-        bool knowsClients = TlsSettings.RequiresClientCertificates(reader);
-        TlsPaths? peerTls = TlsSettings.ForPeers(reader);
-        ClientUrl[] listen = Listen(reader, insecure || reader.Has("tls-cert"));
-        HostPort peerListen = PeerListen(reader, listed.FirstOrDefault(founder => founder.Name == name), insecure || peerTls is not null);
-        string peerAdvertise = PeerAdvertise(reader, listed.FirstOrDefault(founder => founder.Name == name), peerListen, joins);
-        CheckPortsDiffer(reader, listen, peerListen);
-        int lowerMs = reader.DurationMs("election-timeout-lower", 1000, 30, 600_000);
-        int upperMs = reader.DurationMs("election-timeout-upper", reader.Has("election-timeout-lower") ? Math.Min(lowerMs * 2, 600_000) : 2000, 30, 600_000);
-        int heartbeatMs = reader.DurationMs("heartbeat", Math.Min(100, lowerMs / 3), 10, 60_000);
-        CheckTimes(reader, heartbeatMs, lowerMs, upperMs);
-        return new ServerSettings
+        CheckName(flags, given.Name, listed);
+        CheckSecurity(given);
+        InitialMember? own = listed.FirstOrDefault(member => member.Name == given.Name);
+        ClientUrl[] listen = Listen(flags, given.Listen, given.IsInsecure || flags.Has("tls-cert"));
+        HostPort peerListen = PeerListen(flags, given.PeerListen, own, given.IsInsecure || flags.Has("peer-tls-cert"));
+        string peerAdvertise = PeerAdvertise(flags, given.PeerAdvertise, own, peerListen, joins);
+        CheckPortsDiffer(flags, listen, peerListen);
+        bool isOnLoopback = Array.TrueForAll(listen, url => url.Endpoint.IsLoopback);
+        if (given.InjectsFaults && !given.IsInsecure && !isOnLoopback)
         {
-            Name = name,
-            DataPath = Path.GetFullPath(reader.Text("data") ?? Path.Combine("data", name)),
+            throw new SettingsException("--enable-fault-injection lets every client of --listen break this node: use 127.0.0.1, or --insecure.");
+        }
+
+        return WithTimeouts(given) with
+        {
+            DataPath = Path.GetFullPath(flags.Has("data") ? given.DataPath : Path.Combine("data", given.Name)),
             Listen = [.. listen.Select(url => url.ToString())],
-            MetricsListen = MetricsListen(reader, [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]),
+            MetricsListen = MetricsListen(flags, given.MetricsListen, [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]),
             PeerListen = peerListen.ToString(),
-            InitialMembers = listed.IsEmpty ? [new Founder(name, peerAdvertise)] : listed,
-            AreFoundersGiven = !listed.IsEmpty,
+            InitialMembers = listed.IsEmpty ? [new InitialMember(given.Name, peerAdvertise)] : listed,
+            AreInitialMembersGiven = !listed.IsEmpty,
             Join = join,
             Discover = discover,
-            BootstrapExpect = DiscoverySettings.Expect(reader, MaxInitialMembers),
-            Advertise = Advertise(reader, listen, clusterSize: Math.Max(joins ? 2 : 1, listed.Length)),
+            Advertise = Advertise(flags, given.Advertise, listen, isAlone: !joins && listed.Length <= 1),
             PeerAdvertise = peerAdvertise,
-            AllowedHosts = AllowedHosts(reader),
-            HeartbeatMs = heartbeatMs,
-            MinElectionTimeoutMs = lowerMs,
-            MaxElectionTimeoutMs = upperMs,
-            RequestTimeoutMs = reader.DurationMs("request-timeout", 5000, 10, 600_000),
-            MaxValueBytes = (int)reader.SizeBytes("value-limit", Kv.HardLimits.MaxValueBytes, 1, Kv.HardLimits.MaxValueBytes),
-            SnapshotLogBytes = reader.SizeBytes("snapshot-log-size", 256L << 20, 64L << 10, 1L << 40),
-            KeptLogBytes = reader.SizeBytes("kept-log-size", 1L << 30, 0, 1L << 40),
-            QuotaBytes = reader.SizeBytes("quota", 0, 16 << 10, 1L << 40),
-            MaxMemoryBytes = reader.SizeBytes("max-memory", 0, 128 << 20, 1L << 40) is > 0 and long memory ? memory : MemoryBudget.DefaultBytes,
-            ClientBytesPerSecond = reader.SizeBytes("byte-rate-limit", 0, 1 << 10, 1 << 30),
-            MaxClientConnections = reader.Number("client-connection-limit", 0, 1, 1_000_000),
-            MaxClientWatches = reader.Number("client-watch-limit", 0, 1, 1_000_000),
-            RequestsPerSecond = reader.Number("rate-limit", 0, 0, 1_000_000),
-            MaxConnections = reader.Number("connection-limit", 16_384, 1, 1_000_000),
-            ServesEtcd = reader.OnOrOff("etcd-api", fallback: true),
-            EtcdVersion = EtcdVersion(reader),
-            InjectsFaults = InjectsFaults(reader, listen, insecure),
-            Tls = TlsSettings.ForClients(reader, listen),
-            RequiresClientCertificates = knowsClients,
-            PeerTls = peerTls,
-            TrustedPeers = [.. TlsSettings.TrustedPeers(reader)],
-            JoinToken = reader.FileText("join-token-file"),
-            Audit = AuditSettings.Read(reader),
-            EtcdProgressMs = reader.DurationMs("etcd-progress-interval", 2000, 100, 60 * 60 * 1000),
-            LoginMs = reader.DurationMs("login-ttl", 12 * 60 * 60 * 1000, 1000, 500 * 60 * 60 * 1000),
-            IsInsecure = insecure && !(peerListen.IsLoopback && Array.TrueForAll(listen, url => url.Endpoint.IsLoopback)),
+            Tls = ClientTls(given, listen),
+            PeerTls = given.PeerTlsCertificate is null ? null : new TlsPaths(given.PeerTlsCertificate, given.PeerTlsKey!, given.PeerTlsCa),
+            IsInsecure = given.IsInsecure && !(peerListen.IsLoopback && isOnLoopback),
         };
     }
 
-    private static ImmutableArray<Founder> InitialMembers(SettingsReader reader)
+    private static ImmutableArray<InitialMember> InitialMembers(FlagSet flags, ImmutableArray<string> entries)
     {
-        string[] entries = reader.List("cluster");
-        if (entries.Length > MaxInitialMembers)
+        if (entries.Length > ServerSettings.MaxInitialMembers)
         {
-            throw reader.Refuse("cluster", $"names {entries.Length} founders: use at most {MaxInitialMembers}; three or five are usual.");
+            throw flags.Invalid("cluster", $"names {entries.Length} members: use at most {ServerSettings.MaxInitialMembers}; three or five are usual.");
         }
 
-        List<Founder> founders = [];
+        List<InitialMember> members = [];
         foreach (string entry in entries)
         {
             int equals = entry.IndexOf('=', StringComparison.Ordinal);
             if (equals < 0 || !NodeName.IsValid(entry.AsSpan(0, equals)) || !HostPort.TryParse(entry[(equals + 1)..], out HostPort address)
                 || address.Port == 0)
             {
-                throw reader.Refuse("cluster", $"has the entry '{entry}', which is not NAME=HOST:PORT.");
+                throw flags.Invalid("cluster", $"has the entry '{entry}', which is not NAME=HOST:PORT.");
             }
 
-            Founder founder = new(entry[..equals], address.ToString());
-            if (founders.Exists(other => other.Name == founder.Name))
+            InitialMember member = new(entry[..equals], address.ToString());
+            if (members.Exists(other => other.Name == member.Name))
             {
-                throw reader.Refuse("cluster", $"names {founder.Name} twice: every node needs its own name.");
+                throw flags.Invalid("cluster", $"names {member.Name} twice: every node needs its own name.");
             }
 
-            if (founders.Find(other => other.PeerAddress == founder.PeerAddress) is { } twin)
+            if (members.Find(other => other.PeerAddress == member.PeerAddress) is { } twin)
             {
-                throw reader.Refuse("cluster",
-                    $"gives {twin.Name} and {founder.Name} the same address {founder.PeerAddress}: every node needs its own.");
+                throw flags.Invalid("cluster",
+                    $"gives {twin.Name} and {member.Name} the same address {member.PeerAddress}: every node needs its own.");
             }
 
-            founders.Add(founder);
+            members.Add(member);
         }
 
-        return [.. founders.OrderBy(founder => founder.Name, StringComparer.Ordinal)];
+        return [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)];
     }
 
-    private static ImmutableArray<string> Join(SettingsReader reader, ImmutableArray<Founder> listed)
+    private static ImmutableArray<string> Join(FlagSet flags, ImmutableArray<string> given, ImmutableArray<InitialMember> listed)
     {
-        string[] urls = [.. reader.List("join").Select(url => ParseUrl(reader, "join", url).ToString())];
+        string[] urls = [.. given.Select(url => ParseUrl(flags, "join", url).ToString())];
         if (urls.Length > 0 && !listed.IsEmpty)
         {
             throw new SettingsException(
-                "--join and --cluster contradict each other: --join enters a running cluster, --cluster founds a new one. Leave one out.");
+                "--join and --cluster contradict each other: --join enters a running cluster, --cluster bootstraps a new one. Leave one out.");
         }
 
-        if (urls.Length > 0 && !reader.Has("name"))
+        if (urls.Length > 0 && !flags.Has("name"))
         {
             throw new SettingsException("--name is missing: with --join, it is the name that this node gets in the cluster.");
         }
@@ -132,86 +103,145 @@ internal static class SettingsLoader
         return [.. urls];
     }
 
-    private static string Name(SettingsReader reader, ImmutableArray<Founder> listed)
+    private static DiscoverTarget? Discover(FlagSet flags, string? url)
     {
-        string? given = reader.Text("name");
-        if (given is not null && !NodeName.IsValid(given))
+        if (url is null)
         {
-            throw reader.Refuse("name", $"is not a name: {NodeName.Rule}.");
+            return flags.Has("bootstrap-expect")
+                ? throw new SettingsException("--bootstrap-expect needs --discover to find the other nodes. Give both, or list the members with --cluster.")
+                : null;
         }
 
-        if (listed.IsEmpty)
+        if (Array.Find(["cluster", "join"], flags.Has) is { } other)
         {
-            return given ?? DefaultName;
+            throw new SettingsException($"--discover and --{other} both say where the cluster is: leave one out.");
         }
 
-        if (given is null)
+        if (!flags.Has("name"))
         {
-            throw new SettingsException(
-                $"--name is missing: say which of {string.Join(", ", listed.Select(founder => founder.Name))} in --cluster this node is.");
+            throw new SettingsException("--name is missing: with --discover, the other nodes need it to tell this one apart.");
         }
 
-        return listed.Any(founder => founder.Name == given)
-            ? given
-            : throw reader.Refuse("name",
-                $"is not in --cluster, which has {string.Join(", ", listed.Select(founder => founder.Name))}: correct one of the two.");
+        return DiscoverTarget.TryParse(url)
+            ?? throw flags.Invalid("discover", "must be dns://NAME:PORT, such as dns://raftstore.example:7500, optionally followed by ?server=ADDRESS:PORT.");
     }
 
-    private static ClientUrl[] Listen(SettingsReader reader, bool insecure)
+    private static void CheckName(FlagSet flags, string name, ImmutableArray<InitialMember> listed)
     {
-        string[] urls = reader.List("listen");
+        if (!NodeName.IsValid(name))
+        {
+            throw flags.Invalid("name", $"is not a name: {NodeName.Rule}.");
+        }
+
+        string names = string.Join(", ", listed.Select(member => member.Name));
+        if (!listed.IsEmpty && !flags.Has("name"))
+        {
+            throw new SettingsException($"--name is missing: say which of {names} in --cluster this node is.");
+        }
+
+        if (!listed.IsEmpty && listed.All(member => member.Name != name))
+        {
+            throw flags.Invalid("name", $"is not in --cluster, which has {names}: correct one of the two.");
+        }
+    }
+
+    private static void CheckSecurity(ServerSettings given)
+    {
+        FlagSet flags = given.Flags;
+        if (given.RequiresClientCertificates && given.TlsClientCa is null)
+        {
+            throw new SettingsException("--tls-client-auth required needs --tls-client-ca: the CAs of the clients' certificates.");
+        }
+
+        CheckTogether(flags, required: ["tls-cert", "tls-key"], "tls-client-ca");
+        CheckTogether(flags, required: ["peer-tls-cert", "peer-tls-key", "peer-tls-ca"]);
+        CheckTogether(flags, required: ["audit-log"], "audit-log-size", "audit-log-full");
+        if (given.TrustedPeers.FirstOrDefault(name => Uri.CheckHostName(name) == UriHostNameType.Unknown) is { } peer)
+        {
+            throw flags.Invalid("peer-trust", $"has '{peer}': use a DNS name or IP address from the member's certificate, without a port.");
+        }
+
+        if (!given.TrustedPeers.IsEmpty && given.PeerTlsCa is null)
+        {
+            throw flags.Invalid("peer-trust", "has no effect without --peer-tls-ca: leave it out.");
+        }
+
+        if (given.AllowedHosts.FirstOrDefault(name => name != "*" && Uri.CheckHostName(name.Trim('[', ']')) == UriHostNameType.Unknown) is { } host)
+        {
+            throw flags.Invalid("allowed-hosts", $"has '{host}', which is not a host: use names or addresses without scheme and port, or *.");
+        }
+    }
+
+    /// <summary>If any of these flags is given, all the required ones must be.</summary>
+    private static void CheckTogether(FlagSet flags, string[] required, params string[] optional)
+    {
+        if (required.Concat(optional).FirstOrDefault(flags.Has) is { } given && Array.Find(required, name => !flags.Has(name)) is { } missing)
+        {
+            throw new SettingsException($"--{missing} is missing: {flags.SourceOf(given)} needs it.");
+        }
+    }
+
+    private static TlsPaths? ClientTls(ServerSettings given, ClientUrl[] listen)
+    {
+        foreach (ClientUrl url in listen.Where(url => url.IsTls != given.Flags.Has("tls-cert")))
+        {
+            throw new SettingsException(url.IsTls
+                ? $"--listen {url} needs a certificate: give --tls-cert and --tls-key, or use http://."
+                : $"--listen {url} would not use the certificate in --tls-cert: use https://, also for every other address in --listen.");
+        }
+
+        return given.TlsCertificate is null ? null : new TlsPaths(given.TlsCertificate, given.TlsKey!, given.TlsClientCa);
+    }
+
+    private static ClientUrl[] Listen(FlagSet flags, ImmutableArray<string> urls, bool insecure)
+    {
         if (urls.Length == 0)
         {
-            urls = [reader.Has("tls-cert") ? DefaultTlsListen : DefaultListen];
+            urls = [flags.Has("tls-cert") ? DefaultTlsListen : DefaultListen];
         }
 
         ClientUrl[] endpoints = new ClientUrl[urls.Length];
         for (int i = 0; i < urls.Length; i++)
         {
-            endpoints[i] = ParseUrl(reader, "listen", urls[i]);
-            CheckBindable(reader, "listen", endpoints[i].Endpoint, insecure);
+            endpoints[i] = ParseUrl(flags, "listen", urls[i]);
+            CheckBindable(flags, "listen", endpoints[i].Endpoint, insecure);
             if (endpoints[i].Endpoint is { Port: 0, Address: null })
             {
-                throw reader.Refuse("listen", "asks for a free port on localhost, which is two addresses: use 127.0.0.1 or [::1].");
+                throw flags.Invalid("listen", "asks for a free port on localhost, which is two addresses: use 127.0.0.1 or [::1].");
             }
 
             if (endpoints.AsSpan(0, i).Contains(endpoints[i]) && endpoints[i].Endpoint.Port != 0)
             {
-                throw reader.Refuse("listen", $"names {urls[i]} twice: remove one.");
+                throw flags.Invalid("listen", $"names {urls[i]} twice: remove one.");
             }
         }
 
         return endpoints;
     }
 
-    private static ImmutableArray<string> MetricsListen(SettingsReader reader, int[] otherPorts) =>
+    private static ImmutableArray<string> MetricsListen(FlagSet flags, ImmutableArray<string> urls, int[] otherPorts) =>
     [
-        .. reader.List("metrics-listen").Select(text => ParseUrl(reader, "metrics-listen", text) switch
+        .. urls.Select(text => ParseUrl(flags, "metrics-listen", text) switch
         {
-            { IsTls: true } => throw reader.Refuse("metrics-listen", "has no TLS: use http://. With TLS, --listen serves health and metrics too."),
-            { Endpoint.IsBindable: false } => throw reader.Refuse("metrics-listen", "names a host: listen on an IP address or localhost."),
+            { IsTls: true } => throw flags.Invalid("metrics-listen", "has no TLS: use http://. With TLS, --listen serves health and metrics too."),
+            { Endpoint.IsBindable: false } => throw flags.Invalid("metrics-listen", "names a host: listen on an IP address or localhost."),
             { Endpoint.Port: var port } when port == 0 || otherPorts.Contains(port)
-                => throw reader.Refuse("metrics-listen", "needs a port of its own: not 0, and none of --listen or --peer-listen."),
+                => throw flags.Invalid("metrics-listen", "needs a port of its own: not 0, and none of --listen or --peer-listen."),
             var url => url.ToString(),
         }).Distinct(),
     ];
 
-    private static Version EtcdVersion(SettingsReader reader) => reader.Text("etcd-version") is not { } text ? ServerSettings.DefaultEtcdVersion
-        : Version.TryParse(text, out Version? version) && version is { Build: >= 0, Revision: < 0 } ? version
-        : throw reader.Refuse("etcd-version", $"must be three numbers, such as {ServerSettings.DefaultEtcdVersion}.");
-
-    private static HostPort PeerListen(SettingsReader reader, Founder? own, bool insecure)
+    private static HostPort PeerListen(FlagSet flags, string given, InitialMember? own, bool insecure)
     {
-        string? given = reader.Text("peer-listen");
-        string text = given ?? own?.PeerAddress ?? DefaultPeerListen;
+        string text = given.Length > 0 ? given : own?.PeerAddress ?? DefaultPeerListen;
         if (!HostPort.TryParse(text, out HostPort endpoint))
         {
-            throw reader.Refuse("peer-listen", "must be ADDRESS:PORT, such as 127.0.0.1:7500.");
+            throw flags.Invalid("peer-listen", "must be ADDRESS:PORT, such as 127.0.0.1:7500.");
         }
 
-        if (given is not null)
+        if (given.Length > 0)
         {
-            CheckBindable(reader, "peer-listen", endpoint, insecure);
+            CheckBindable(flags, "peer-listen", endpoint, insecure);
         }
         else if (!endpoint.IsBindable || (!endpoint.IsLoopback && !insecure))
         {
@@ -223,14 +253,14 @@ internal static class SettingsLoader
         return endpoint;
     }
 
-    private static string PeerAdvertise(SettingsReader reader, Founder? own, HostPort peerListen, bool joins)
+    private static string PeerAdvertise(FlagSet flags, string given, InitialMember? own, HostPort peerListen, bool joins)
     {
         string address;
-        if (reader.Text("peer-advertise") is { } given)
+        if (given.Length > 0)
         {
             if (!HostPort.TryParse(given, out HostPort endpoint) || endpoint.Port == 0 || endpoint.IsEveryAddress)
             {
-                throw reader.Refuse("peer-advertise", "must be a HOST:PORT that other nodes can connect to, such as node1.example:7500.");
+                throw flags.Invalid("peer-advertise", "must be a HOST:PORT that other nodes can connect to, such as node1.example:7500.");
             }
 
             address = endpoint.ToString();
@@ -255,14 +285,14 @@ internal static class SettingsLoader
         return address;
     }
 
-    private static string Advertise(SettingsReader reader, ClientUrl[] listen, int clusterSize)
+    private static string Advertise(FlagSet flags, string given, ClientUrl[] listen, bool isAlone)
     {
-        if (reader.Text("advertise") is { } given)
+        if (given.Length > 0)
         {
-            ClientUrl url = ParseUrl(reader, "advertise", given);
+            ClientUrl url = ParseUrl(flags, "advertise", given);
             return url.Endpoint is { Port: not 0, IsEveryAddress: false }
                 ? url.ToString()
-                : throw reader.Refuse("advertise", "is not a URL that clients can use: give one host and one port.");
+                : throw flags.Invalid("advertise", "is not a URL that clients can use: give one host and one port.");
         }
 
         if (listen[0].Endpoint.IsEveryAddress)
@@ -271,62 +301,43 @@ internal static class SettingsLoader
                 $"--advertise is missing: --listen {listen[0]} means every address of this machine. Give the URL that clients should use.");
         }
 
-        return listen[0].Endpoint.Port != 0 || clusterSize == 1
+        return listen[0].Endpoint.Port != 0 || isAlone
             ? listen[0].ToString()
             : throw new SettingsException("--advertise is missing: with port 0 in --listen, other nodes cannot tell clients where this one is.");
     }
 
-    private static ImmutableArray<string> AllowedHosts(SettingsReader reader)
+    private static ServerSettings WithTimeouts(ServerSettings given)
     {
-        string[] hosts = reader.List("allowed-hosts");
-        foreach (string host in hosts)
-        {
-            if (host != "*" && Uri.CheckHostName(host.Trim('[', ']')) == UriHostNameType.Unknown)
-            {
-                throw reader.Refuse("allowed-hosts", $"has '{host}', which is not a host: use names or addresses without scheme and port, or *.");
-            }
-        }
-
-        return [.. hosts];
-    }
-
-    private static bool InjectsFaults(SettingsReader reader, ClientUrl[] listen, bool insecure)
-    {
-        bool injects = reader.Switch("enable-fault-injection");
-        return !injects || insecure || Array.TrueForAll(listen, url => url.Endpoint.IsLoopback)
-            ? injects : throw new SettingsException("--enable-fault-injection lets every client of --listen break this node: use 127.0.0.1, or --insecure.");
-    }
-
-    private static void CheckTimes(SettingsReader reader, int heartbeatMs, int lowerMs, int upperMs)
-    {
-        if (lowerMs > upperMs)
+        int minMs = given.MinElectionTimeoutMs;
+        int maxMs = given.Flags.Has("election-timeout-max") ? given.MaxElectionTimeoutMs : Math.Min(2 * minMs, MaxElectionTimeoutMs);
+        int heartbeatMs = given.Flags.Has("heartbeat-interval") ? given.HeartbeatMs : Math.Min(given.HeartbeatMs, minMs / 3);
+        if (minMs > maxMs)
         {
             throw new SettingsException(
-                $"--election-timeout-lower ({lowerMs}ms) is above --election-timeout-upper ({upperMs}ms): lower the first or raise the second.");
+                $"--election-timeout-min ({minMs}ms) is above --election-timeout-max ({maxMs}ms): lower the first or raise the second.");
         }
 
-        if (heartbeatMs > lowerMs / 3)
-        {
-            // Two lost heartbeats must not depose a leader.
-            throw new SettingsException($"--heartbeat {heartbeatMs}ms is too long: use at most {lowerMs / 3}ms, or raise --election-timeout-lower.");
-        }
+        // Two lost heartbeats must not depose a leader.
+        return heartbeatMs > minMs / 3
+            ? throw new SettingsException($"--heartbeat-interval {heartbeatMs}ms is too long: use at most {minMs / 3}ms, or raise --election-timeout-min.")
+            : given with { HeartbeatMs = heartbeatMs, MaxElectionTimeoutMs = maxMs };
     }
 
-    private static void CheckPortsDiffer(SettingsReader reader, ClientUrl[] listen, HostPort peerListen)
+    private static void CheckPortsDiffer(FlagSet flags, ClientUrl[] listen, HostPort peerListen)
     {
         if (peerListen.Port != 0 && Array.Exists(listen, url => url.Endpoint == peerListen))
         {
             throw new SettingsException(
                 $"--listen and --peer-listen are both {peerListen}: clients and peers need separate "
-                + $"ports{(reader.Has("listen") ? "" : "; the default for clients is 7400")}.");
+                + $"ports{(flags.Has("listen") ? "" : "; the default for clients is 7400")}.");
         }
     }
 
-    private static void CheckBindable(SettingsReader reader, string name, HostPort endpoint, bool insecure)
+    private static void CheckBindable(FlagSet flags, string name, HostPort endpoint, bool insecure)
     {
         if (!endpoint.IsBindable)
         {
-            throw reader.Refuse(name,
+            throw flags.Invalid(name,
                 $"names the host {endpoint.Host}: listen on an IP address or localhost, and give others the name with "
                 + $"--{(name == "listen" ? "advertise" : "peer-advertise")}.");
         }
@@ -334,11 +345,11 @@ internal static class SettingsLoader
         if (!endpoint.IsLoopback && !insecure)
         {
             throw new SettingsException(
-                $"{reader.SourceOf(name)} {endpoint.Host} is open to other machines: use 127.0.0.1, or "
+                $"{flags.SourceOf(name)} {endpoint.Host} is open to other machines: use 127.0.0.1, or "
                 + $"{(name == "listen" ? "--tls-cert" : "--peer-tls-cert")}, or --insecure.");
         }
     }
 
-    private static ClientUrl ParseUrl(SettingsReader reader, string name, string url) => ClientUrl.TryParse(url, out ClientUrl parsed)
-        ? parsed : throw reader.Refuse(name, "has an invalid URL: use http://HOST:PORT or https://HOST:PORT, with a port up to 65535 and without a path.");
+    private static ClientUrl ParseUrl(FlagSet flags, string name, string url) => ClientUrl.TryParse(url, out ClientUrl parsed)
+        ? parsed : throw flags.Invalid(name, "has an invalid URL: use http://HOST:PORT or https://HOST:PORT, with a port up to 65535 and without a path.");
 }

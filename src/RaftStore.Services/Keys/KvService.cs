@@ -305,7 +305,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     private Problem ValueTooLong()
     {
         int max = MaxValueBytes;
-        string limit = max == settings.MaxValueBytes ? "--value-limit of this node" : "the cluster's setting valueBytesMax";
+        string limit = max == settings.MaxValueBytes ? "--max-value-size of this node" : "the cluster's setting valueBytesMax";
         return new Problem(ProblemType.ValueTooLarge, $"The value is longer than {max} bytes ({limit}).");
     }
 

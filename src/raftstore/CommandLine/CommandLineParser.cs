@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using System.Reflection;
 using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Daemon.CommandLine;
@@ -8,10 +7,6 @@ namespace RaftStore.Daemon.CommandLine;
 /// <summary>Reads the command line into settings by name. <see cref="SettingsLoader"/> interprets them.</summary>
 internal sealed class CommandLineParser
 {
-    /// <summary>Arguments that the framework's test host passes to a program that it runs in its own process. A program started by a user does not
-    /// accept them.</summary>
-    private static readonly string[] TestHostArguments = ["environment", "contentRoot", "applicationName"];
-
     /// <summary>Flags of etcd, and what they are called here.</summary>
     private static readonly Dictionary<string, string> EtcdFlags = new(StringComparer.Ordinal)
     {
@@ -23,17 +18,15 @@ internal sealed class CommandLineParser
         ["--advertise-client-urls"] = "--advertise",
         ["--initial-advertise-peer-urls"] = "--peer-advertise",
         ["--discovery-srv"] = "--discover",
-        ["--heartbeat-interval"] = "--heartbeat",
-        ["--election-timeout"] = "--election-timeout-lower",
+        ["--election-timeout"] = "--election-timeout-min",
         ["--quota-backend-bytes"] = "--quota",
         ["--experimental-watch-progress-notify-interval"] = "--etcd-progress-interval",
     };
 
     private readonly RootCommand _root;
-    private readonly Dictionary<string, Option<string>> _valued = [];
-    private readonly Dictionary<string, Option<bool>> _switches = [];
+    private readonly List<Option> _options = [];
 
-    /// <summary>Makes an option for each of <see cref="SettingDefinitions.All"/>.</summary>
+    /// <summary>Makes an option for each of <see cref="FlagSet.All"/>.</summary>
     public CommandLineParser()
     {
         _root = new RootCommand(
@@ -42,29 +35,19 @@ internal sealed class CommandLineParser
             + "environment, which overrides the file. A DURATION is a whole number with ms, s, m or h. Exit codes: 0 stopped normally, 2 bad setting or port "
             + "in use, 3 data directory refused, 4 a write to disk failed, 5 out of memory or a broken invariant. If a majority of a cluster is lost for "
             + "good, see raftstore recover --help.");
-        foreach (SettingDefinition definition in SettingDefinitions.All)
+        foreach (Flag flag in FlagSet.All)
         {
-            if (definition.IsSwitch)
-            {
-                Option<bool> option = new("--" + definition.Name) { Description = definition.Meaning };
-                _switches.Add(definition.Name, option);
-                _root.Add(option);
-            }
-            else
-            {
-                Option<string> option = new("--" + definition.Name) { Description = definition.Meaning, HelpName = definition.Value };
-                _valued.Add(definition.Name, option);
-                _root.Add(option);
-            }
+            _options.Add(flag.IsSwitch
+                ? new Option<bool>("--" + flag.Name) { Description = flag.Help }
+                : new Option<string>("--" + flag.Name) { Description = flag.Help, HelpName = flag.Placeholder });
         }
 
-        if (Assembly.GetEntryAssembly() != typeof(CommandLineParser).Assembly)
+        foreach ((string former, string name) in FlagSet.Renamed)
         {
-            foreach (string name in TestHostArguments)
-            {
-                _root.Add(new Option<string>("--" + name) { Hidden = true });
-            }
+            _options.Add(new Option<string>("--" + former) { Hidden = true, HelpName = FlagSet.All.Single(flag => flag.Name == name).Placeholder });
         }
+
+        _options.ForEach(_root.Add);
     }
 
     /// <summary>Reads the arguments.</summary>
@@ -72,7 +55,7 @@ internal sealed class CommandLineParser
     /// <param name="output">Where <c>--help</c> and <c>--version</c> write.</param>
     /// <returns>True if the arguments asked for help or the version, which is now written; then nothing must start.</returns>
     /// <exception cref="SettingsException">An argument is unknown, has no value, or is given twice.</exception>
-    public bool Parse(IReadOnlyList<string> arguments, IDictionary<string, SettingValue> values, TextWriter output)
+    public bool Parse(IReadOnlyList<string> arguments, List<(string Name, string Text)> values, TextWriter output)
     {
         ParseResult result = _root.Parse(arguments, new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
         if (result.UnmatchedTokens is [var unknown, ..])
@@ -99,26 +82,21 @@ internal sealed class CommandLineParser
             return true;
         }
 
-        foreach ((string name, Option<string> option) in _valued)
+        foreach (Option option in _options.Where(option => result.GetResult(option) is { Implicit: false }))
         {
-            if (result.GetResult(option) is { Implicit: false })
+            string name = option.Name[2..];
+            string text = option is Option<bool> isOn ? result.GetValue(isOn).ToString() : result.GetValue((Option<string>)option) ?? "";
+            if (text.StartsWith("--", StringComparison.Ordinal))
             {
-                string text = result.GetValue(option) ?? "";
-                if (text.StartsWith("--", StringComparison.Ordinal))
-                {
-                    throw new SettingsException($"--{name} has no value: '{text}' after it is another setting.");
-                }
-
-                values[name] = new SettingValue(text, "--" + name);
+                throw new SettingsException($"{option.Name} has no value: '{text}' after it is another setting.");
             }
-        }
 
-        foreach ((string name, Option<bool> option) in _switches)
-        {
-            if (result.GetResult(option) is { Implicit: false })
+            if (FlagSet.Renamed.TryGetValue(name, out string? current) && values.Exists(value => value.Name == current))
             {
-                values[name] = new SettingValue(result.GetValue(option) ? "true" : "false", "--" + name);
+                throw new SettingsException($"{option.Name} is the former name of --{current}. Leave one out.");
             }
+
+            values.Add((name, text));
         }
 
         return false;

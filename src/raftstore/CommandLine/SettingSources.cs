@@ -5,11 +5,16 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon.CommandLine;
 
-/// <summary>Reads settings from <c>appsettings.json</c> and the environment. Both refuse unknown names.</summary>
+/// <summary>Reads settings from <c>appsettings.json</c>, the environment and the command line, in rising precedence. Unknown names are refused.</summary>
 internal static partial class SettingSources
 {
     /// <summary>The section of <c>appsettings.json</c> with the framework's log levels.</summary>
     public const string LoggingSection = "Logging";
+
+    private const string EnvironmentPrefix = "RAFTSTORE_";
+
+    /// <summary>The environment variable of a flag.</summary>
+    public static string EnvironmentName(string flag) => EnvironmentPrefix + flag.Replace('-', '_').ToUpperInvariant();
 
     /// <summary>Reads and checks all settings.</summary>
     /// <param name="file">The path of <c>appsettings.json</c>; the file may be missing.</param>
@@ -18,26 +23,22 @@ internal static partial class SettingSources
     /// <exception cref="SettingsException">A setting is unknown, malformed, or contradicts another.</exception>
     public static ServerSettings? Load(IReadOnlyList<string> arguments, IDictionary environment, string file, TextWriter output)
     {
-        Dictionary<string, SettingValue> flags = new(StringComparer.Ordinal);
-        if (new CommandLineParser().Parse(arguments, flags, output))
+        List<(string Name, string Text)> given = [];
+        if (new CommandLineParser().Parse(arguments, given, output))
         {
             return null;
         }
 
-        Dictionary<string, SettingValue> values = new(StringComparer.Ordinal);
-        SettingSources.AddFile(file, values);
-        SettingSources.AddEnvironment(environment, values);
-        foreach ((string name, SettingValue value) in flags)
-        {
-            values[name] = value;
-        }
-
-        return SettingsLoader.Validate(new SettingsReader(values));
+        FlagSet flags = new();
+        AddFile(file, flags);
+        AddEnvironment(environment, flags);
+        given.ForEach(flag => flags.TrySet(flag.Name, flag.Text, "--" + flag.Name));
+        return SettingsLoader.Load(flags);
     }
 
     /// <summary>Adds the settings in the file, if it exists.</summary>
     /// <exception cref="SettingsException">The file is not a JSON object, or has an unknown setting.</exception>
-    public static void AddFile(string path, IDictionary<string, SettingValue> values)
+    private static void AddFile(string path, FlagSet flags)
     {
         string fileName = Path.GetFileName(path);
         IConfigurationRoot file;
@@ -57,7 +58,7 @@ internal static partial class SettingSources
                 continue;
             }
 
-            if (SettingDefinitions.Find(section.Key) is null)
+            if (!FlagSet.Names.Contains(section.Key))
             {
                 throw new SettingsException(
                     $"'{section.Key}' in {fileName} is not a setting. raftstore --help lists them; leave out the dashes.");
@@ -69,27 +70,26 @@ internal static partial class SettingSources
                 throw new SettingsException($"'{section.Key}' in {fileName} must be a string, a number, true, false, or a list of strings.");
             }
 
-            values[section.Key] = new SettingValue(text, $"{section.Key} in {fileName}");
+            flags.TrySet(section.Key, text, $"{section.Key} in {fileName}");
         }
     }
 
     /// <summary>Adds the settings in the environment.</summary>
     /// <exception cref="SettingsException">A variable with our prefix is not a known setting.</exception>
-    public static void AddEnvironment(IDictionary environment, IDictionary<string, SettingValue> values)
+    private static void AddEnvironment(IDictionary environment, FlagSet flags)
     {
         foreach (DictionaryEntry entry in environment)
         {
             string variable = (string)entry.Key;
-            if (!variable.StartsWith(SettingDefinitions.EnvironmentPrefix, StringComparison.Ordinal) || IsServiceLink(variable, (string?)entry.Value)
+            if (!variable.StartsWith(EnvironmentPrefix, StringComparison.Ordinal) || IsServiceLink(variable, (string?)entry.Value)
                 || variable == FileSystems.EnvironmentVariable)
             {
                 continue;
             }
 
-            SettingDefinition definition = SettingDefinitions.All.FirstOrDefault(candidate => candidate.EnvironmentName == variable)
-                ?? throw new SettingsException(
-                    $"The environment variable {variable} is not a setting. Unset it or correct its name; raftstore --help lists the settings.");
-            values[definition.Name] = new SettingValue((string?)entry.Value ?? "", variable);
+            string name = FlagSet.Names.FirstOrDefault(name => EnvironmentName(name) == variable) ?? throw new SettingsException(
+                $"The environment variable {variable} is not a setting. Unset it or correct its name; raftstore --help lists the settings.");
+            flags.TrySet(name, (string?)entry.Value ?? "", variable);
         }
     }
 

@@ -83,7 +83,7 @@ public sealed class OwnServerTests
     [Fact]
     public async Task Value_Of16MiB_RoundTripsIfAllowed()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("value-limit", "16MiB"), ("request-timeout", "1m"));
+        await using TestServer server = await TestServer.StartReadyAsync(("max-value-size", "16MiB"), ("request-timeout", "1m"));
         using StringContent settings = new("""{"valueBytesMax":16777216}""", Encoding.UTF8, "application/json");
         Assert.True((await server.Client.PatchAsync("/v1/cluster/settings", settings)).IsSuccessStatusCode);
         byte[] value = new byte[16 << 20];

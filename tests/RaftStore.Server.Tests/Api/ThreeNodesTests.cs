@@ -149,8 +149,8 @@ public sealed class ThreeNodesTests
         ("listen", $"http://127.0.0.1:{_clientPorts[index]}"),
         ("peer-listen", $"127.0.0.1:{_peerPorts[index]}"),
         ("cluster", string.Join(',', _names.Select((name, other) => $"{name}=127.0.0.1:{_peerPorts[other]}"))),
-        ("heartbeat", "50ms"),
-        ("election-timeout-lower", "500ms"),
+        ("heartbeat-interval", "50ms"),
+        ("election-timeout-min", "500ms"),
         ("request-timeout", "3s"));
 
     private static async Task<JsonObject> JsonAsync(TestServer server, string target) => await OneNode.JsonAsync(await server.Client.GetAsync(target));

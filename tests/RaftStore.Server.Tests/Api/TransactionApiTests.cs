@@ -206,7 +206,7 @@ public sealed class TransactionApiTests(OneNode node)
     {
         await IsRefusedAsync(ProblemType.InvalidKey, "1 to 65536 bytes", """{"success":[{"put":{"key":"","value":""}}]}""");
         await IsRefusedAsync(ProblemType.InvalidKey, "at least 1 byte", """{"success":[{"get":{"key":""}}]}""");
-        await IsRefusedAsync(ProblemType.ValueTooLarge, "--value-limit",
+        await IsRefusedAsync(ProblemType.ValueTooLarge, "--max-value-size",
             $$$"""{"encoding":"utf8","success":[{"put":{"key":"a","value":"{{{new string('x', OneNode.MaxValueBytes + 1)}}}"}}]}""");
         await IsRefusedAsync(ProblemType.ValueTooLarge, "longer than", $$$"""{"success":[{{{new string(' ', 6 << 20)}}}]}""");
     }

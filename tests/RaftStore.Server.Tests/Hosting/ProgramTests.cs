@@ -17,10 +17,10 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_BadSetting_Exits2WithOneLineAndWritesNothing()
     {
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--heartbeat", "soon");
+        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--heartbeat-interval", "soon");
 
         Assert.Equal(2, exitCode);
-        Assert.Equal("raftstore: --heartbeat 'soon' is not a duration: write a whole number with ms, s, m or h, such as 100ms.", errors.TrimEnd());
+        Assert.Equal("raftstore: --heartbeat-interval 'soon' is not a duration: write a whole number with ms, s, m or h, such as 100ms.", errors.TrimEnd());
         Assert.False(Directory.Exists(Data));
     }
 
@@ -152,7 +152,7 @@ public sealed class ProgramTests : IDisposable
     private async Task<RaftStoreProcess> StartReadyAsync()
     {
         RaftStoreProcess process = RaftStoreProcess.Start(
-            "--data", Data, "--listen", $"http://127.0.0.1:{_port}", "--peer-listen", "127.0.0.1:0", "--heartbeat", "15ms", "--election-timeout-lower",
+            "--data", Data, "--listen", $"http://127.0.0.1:{_port}", "--peer-listen", "127.0.0.1:0", "--heartbeat-interval", "15ms", "--election-timeout-min",
                 "150ms");
         using HttpClient client = new();
         await TestServer.UntilAsync(

@@ -52,7 +52,7 @@ public sealed class KvServiceTests(OneNode node)
         ChangeOutcome outcome = await _store.WriteAsync(Call, new PutCommand(Encoding.UTF8.GetBytes(OneNode.Key()), new byte[valueBytes]));
 
         Assert.Equal(ProblemType.ValueTooLarge, outcome.Problem?.Type);
-        Assert.Contains("--value-limit", outcome.Problem!.Detail, StringComparison.Ordinal);
+        Assert.Contains("--max-value-size", outcome.Problem!.Detail, StringComparison.Ordinal);
     }
 
     [Fact]

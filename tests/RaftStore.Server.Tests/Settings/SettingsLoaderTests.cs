@@ -21,7 +21,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal(Path.GetFullPath("data/n1"), settings.DataPath);
         Assert.Equal(["http://127.0.0.1:7400"], settings.Listen.AsEnumerable());
         Assert.Equal("127.0.0.1:7500", settings.PeerListen);
-        Assert.Equal([new Founder("n1", "127.0.0.1:7500")], settings.InitialMembers.AsEnumerable());
+        Assert.Equal([new InitialMember("n1", "127.0.0.1:7500")], settings.InitialMembers.AsEnumerable());
         Assert.Equal("http://127.0.0.1:7400", settings.Advertise);
         Assert.Equal("127.0.0.1:7500", settings.PeerAdvertise);
         Assert.Equal((100, 1000, 2000, 5000),
@@ -60,13 +60,13 @@ public sealed class SettingsLoaderTests : IDisposable
         ServerSettings settings = Load(
             "--name", "b", "--data", "/tmp/b", "--listen", "http://0.0.0.0:80,http://[::1]:81", "--peer-listen", "0.0.0.0:90", "--cluster",
                 "b=b.example:90,a=a.example:90",
-            "--advertise", "http://B.example:80/", "--peer-advertise", "b.example:90", "--allowed-hosts", "x.example,*", "--insecure", "--heartbeat", "1s",
-            "--election-timeout-lower", "1m", "--election-timeout-upper", "2m", "--request-timeout", "250ms", "--value-limit", "2MiB",
+            "--advertise", "http://B.example:80/", "--peer-advertise", "b.example:90", "--allowed-hosts", "x.example,*", "--insecure", "--heartbeat-interval", "1s",
+            "--election-timeout-min", "1m", "--election-timeout-max", "2m", "--request-timeout", "250ms", "--max-value-size", "2MiB",
                 "--snapshot-log-size", "1GiB",
             "--rate-limit", "7", "--connection-limit", "9");
 
         Assert.Equal(["http://0.0.0.0:80", "http://[::1]:81"], settings.Listen.AsEnumerable());
-        Assert.Equal([new Founder("a", "a.example:90"), new Founder("b", "b.example:90")], settings.InitialMembers.AsEnumerable());
+        Assert.Equal([new InitialMember("a", "a.example:90"), new InitialMember("b", "b.example:90")], settings.InitialMembers.AsEnumerable());
         Assert.Equal(("http://b.example:80", "b.example:90", "0.0.0.0:90"), (settings.Advertise, settings.PeerAdvertise, settings.PeerListen));
         Assert.Equal(["x.example", "*"], settings.AllowedHosts.AsEnumerable());
         Assert.Equal((1000, 60_000, 120_000, 250),
@@ -85,9 +85,21 @@ public sealed class SettingsLoaderTests : IDisposable
     [Fact]
     public void Load_ShorterElectionTimeout_AdjustsTheUpperOne()
     {
-        ServerSettings settings = Load("--election-timeout-lower", "150ms");
+        ServerSettings settings = Load("--election-timeout-min", "150ms");
 
         Assert.Equal((50, 150, 300), (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs));
+    }
+
+    [Fact]
+    public void Load_FormerNames_StillWork()
+    {
+        ServerSettings settings = Load(
+            "--heartbeat", "20ms", "--election-timeout-lower", "1m", "--election-timeout-upper", "3m", "--kept-log-size", "5", "--value-limit", "7");
+
+        Assert.Equal((20, 60_000, 180_000, 5L, 7),
+            (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.KeptLogBytes, settings.MaxValueBytes));
+        Assert.Equal(20, Load(["--heartbeat", "20ms"], new() { ["RAFTSTORE_HEARTBEAT_INTERVAL"] = "30ms" }, Missing).HeartbeatMs);
+        Assert.Throws<SettingsException>(() => Load("--heartbeat", "20ms", "--heartbeat-interval", "30ms"));
     }
 
     [Fact]
@@ -136,19 +148,19 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--name ä", "--name 'ä'")]
     [InlineData("--name -n", "--name '-n'")]
     [InlineData("--name a=b", "--name 'a=b'")]
-    [InlineData("--heartbeat 100", "--heartbeat '100'")]
-    [InlineData("--heartbeat 1.5s", "--heartbeat '1.5s'")]
-    [InlineData("--heartbeat -1s", "--heartbeat '-1s'")]
-    [InlineData("--heartbeat 9ms", "10ms to 60000ms")]
-    [InlineData("--heartbeat 400ms", "--heartbeat 400ms is too long: use at most 333ms, or raise --election-timeout-lower.")]
-    [InlineData("--election-timeout-lower 3s --election-timeout-upper 2s", "--election-timeout-lower (3000ms) is above")]
-    [InlineData("--election-timeout-lower 1d", "--election-timeout-lower '1d'")]
-    [InlineData("--election-timeout-upper 11m", "--election-timeout-upper '11m'")]
+    [InlineData("--heartbeat-interval 100", "--heartbeat-interval '100'")]
+    [InlineData("--heartbeat-interval 1.5s", "--heartbeat-interval '1.5s'")]
+    [InlineData("--heartbeat-interval -1s", "--heartbeat-interval '-1s'")]
+    [InlineData("--heartbeat-interval 9ms", "10ms to 60000ms")]
+    [InlineData("--heartbeat-interval 400ms", "--heartbeat-interval 400ms is too long: use at most 333ms, or raise --election-timeout-min.")]
+    [InlineData("--election-timeout-min 3s --election-timeout-max 2s", "--election-timeout-min (3000ms) is above")]
+    [InlineData("--election-timeout-min 1d", "--election-timeout-min '1d'")]
+    [InlineData("--election-timeout-max 11m", "--election-timeout-max '11m'")]
     [InlineData("--request-timeout 0s", "--request-timeout '0s'")]
     [InlineData("--request-timeout 99999999999999999999s", "--request-timeout")]
-    [InlineData("--value-limit 17MiB", "--value-limit '17MiB'")]
-    [InlineData("--value-limit 1MB", "--value-limit '1MB'")]
-    [InlineData("--value-limit 0", "--value-limit '0'")]
+    [InlineData("--max-value-size 17MiB", "--max-value-size '17MiB'")]
+    [InlineData("--max-value-size 1MB", "--max-value-size '1MB'")]
+    [InlineData("--max-value-size 0", "--max-value-size '0'")]
     [InlineData("--snapshot-log-size 1KiB", "--snapshot-log-size '1KiB'")]
     [InlineData("--rate-limit many", "--rate-limit 'many'")]
     [InlineData("--connection-limit 0", "--connection-limit '0'")]
@@ -222,11 +234,11 @@ public sealed class SettingsLoaderTests : IDisposable
     }
 
     [Fact]
-    public void Load_TooManyFounders_IsRefused()
+    public void Load_TooManyInitialMembers_IsRefused()
     {
         string cluster = string.Join(',', Enumerable.Range(1, 16).Select(number => $"n{number}=127.0.0.1:{number}"));
 
-        Assert.Contains("16 founders", Assert.Throws<SettingsException>(() => Load("--name", "n1", "--cluster", cluster)).Message, StringComparison.Ordinal);
+        Assert.Contains("16 members", Assert.Throws<SettingsException>(() => Load("--name", "n1", "--cluster", cluster)).Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -261,11 +273,11 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Null(SettingSources.Load(["--help"], new Hashtable(), Missing, output));
 
         string help = output.ToString();
-        foreach (SettingDefinition definition in SettingDefinitions.All)
+        foreach (Flag flag in FlagSet.All)
         {
-            Assert.Contains("--" + definition.Name + (definition.IsSwitch ? "" : $" <{definition.Value}>"), help, StringComparison.Ordinal);
-            Assert.Contains(definition.Meaning, help, StringComparison.Ordinal);
-            Assert.True(definition.Meaning.Contains("Default: ", StringComparison.Ordinal), definition.Name);
+            Assert.Contains("--" + flag.Name + (flag.IsSwitch ? "" : $" <{flag.Placeholder}>"), help, StringComparison.Ordinal);
+            Assert.Contains(flag.Help, help, StringComparison.Ordinal);
+            Assert.True(flag.Help.Contains("Default: ", StringComparison.Ordinal), flag.Name);
         }
     }
 

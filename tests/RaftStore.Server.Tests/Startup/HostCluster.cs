@@ -14,14 +14,14 @@ namespace RaftStore.Server.Tests.Startup;
 internal sealed class HostCluster : IAsyncDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("raftstore-hosts-").FullName;
-    private readonly ImmutableArray<Founder> _founders;
+    private readonly ImmutableArray<InitialMember> _founders;
     private readonly SortedDictionary<string, NodeHost> _hosts = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, (int ExitCode, string Line)> _ends = new(StringComparer.Ordinal);
 
     public HostCluster(int nodes)
     {
         int[] ports = [.. Enumerable.Range(0, nodes).Select(_ => Ports.Next())];
-        _founders = [.. Enumerable.Range(1, nodes).Select(i => new Founder($"n{i}", $"127.0.0.1:{ports[i - 1]}"))];
+        _founders = [.. Enumerable.Range(1, nodes).Select(i => new InitialMember($"n{i}", $"127.0.0.1:{ports[i - 1]}"))];
     }
 
     public IEnumerable<string> Names => _founders.Select(founder => founder.Name);

@@ -101,7 +101,7 @@ public sealed class NodeHostTests
         ServerSettings settings = cluster.SettingsOf("n2");
         await cluster.StartAsync("n1");
         await cluster.StartAsync("n3");
-        await cluster.StartAsync(settings with { InitialMembers = [.. settings.InitialMembers, new Founder("n4", "127.0.0.1:1")] });
+        await cluster.StartAsync(settings with { InitialMembers = [.. settings.InitialMembers, new InitialMember("n4", "127.0.0.1:1")] });
 
         Eventually.True(
             () => cluster["n1"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list", StringComparison.Ordinal)
@@ -137,7 +137,7 @@ public sealed class NodeHostTests
         cluster.AwaitLeader();
         await cluster.StopAsync("n1");
 
-        ServerSettings settings = cluster.SettingsOf("n1") with { Name = "other", InitialMembers = [new Founder("other", cluster.PeerAddressOf("n1"))] };
+        ServerSettings settings = cluster.SettingsOf("n1") with { Name = "other", InitialMembers = [new InitialMember("other", cluster.PeerAddressOf("n1"))] };
         DataDirectoryException e = await Assert.ThrowsAsync<DataDirectoryException>(() => cluster.StartAsync(settings));
 
         Assert.Equal(3, NodeFailure.From(e).ExitCode);
@@ -184,7 +184,7 @@ public sealed class NodeHostTests
         await cluster.StopAsync("n1");
 
         ServerSettings settings = cluster.SettingsOf("n1");
-        await cluster.StartAsync(settings with { InitialMembers = [.. settings.InitialMembers, new Founder("n2", "127.0.0.1:1")] });
+        await cluster.StartAsync(settings with { InitialMembers = [.. settings.InitialMembers, new InitialMember("n2", "127.0.0.1:1")] });
         cluster.AwaitLeader();
 
         Assert.Equal(["n1"], cluster["n1"].Members!.Voters.Select(member => member.Name));
@@ -200,7 +200,7 @@ public sealed class NodeHostTests
         await cluster.StartAsync("n1");
         cluster.AwaitLeader();
         await cluster.StopAsync("n1");
-        ServerSettings settings = cluster.SettingsOf("n1") with { InitialMembers = [new Founder("n1", "127.0.0.1:1")], AreFoundersGiven = isGiven };
+        ServerSettings settings = cluster.SettingsOf("n1") with { InitialMembers = [new InitialMember("n1", "127.0.0.1:1")], AreInitialMembersGiven = isGiven };
         using LineLogger log = new();
 
         await using NodeHost host = new(settings, log, (_, _) => { }, () => { });

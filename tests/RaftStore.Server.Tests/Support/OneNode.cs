@@ -7,7 +7,7 @@ namespace RaftStore.Server.Tests.Support;
 /// <summary>A cluster of one that the API's tests share. Each test uses only keys that start with its own name.</summary>
 public sealed class OneNode : IAsyncLifetime
 {
-    /// <summary>The value of <c>--value-limit</c>.</summary>
+    /// <summary>The value of <c>--max-value-size</c>.</summary>
     public const int MaxValueBytes = 100_000;
 
     private TestServer? _server;
@@ -19,7 +19,7 @@ public sealed class OneNode : IAsyncLifetime
     internal TestServer Server => _server ?? throw new InvalidOperationException("Not started.");
 
     public async ValueTask InitializeAsync()
-        => _server = await TestServer.StartReadyAsync(("name", "solo"), ("value-limit", $"{MaxValueBytes}"), ("allowed-hosts", "store.example"));
+        => _server = await TestServer.StartReadyAsync(("name", "solo"), ("max-value-size", $"{MaxValueBytes}"), ("allowed-hosts", "store.example"));
 
     public async ValueTask DisposeAsync() => await Server.DisposeAsync();
 

@@ -22,8 +22,8 @@ internal sealed class TestServer : IAsyncDisposable
         settings.TryAdd("data", Path.Combine(_data.FullName, "node"));
         settings.TryAdd("listen", "http://127.0.0.1:0");
         settings.TryAdd("peer-listen", "127.0.0.1:0");
-        settings.TryAdd("heartbeat", "15ms");
-        settings.TryAdd("election-timeout-lower", "150ms");
+        settings.TryAdd("heartbeat-interval", "15ms");
+        settings.TryAdd("election-timeout-min", "150ms");
         _factory = new Factory(settings);
 
         // No port here: the factory would set it on a server that the program is starting at the same time.

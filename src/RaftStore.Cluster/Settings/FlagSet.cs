@@ -1,0 +1,187 @@
+using System.Collections.Immutable;
+using System.Globalization;
+
+namespace RaftStore.Cluster.Settings;
+
+/// <summary>A setting is invalid. The message is one line that names the setting and says what to do.</summary>
+public sealed class SettingsException(string message) : Exception(message);
+
+/// <summary>Describes a flag for the parser, the help and the reference page.</summary>
+/// <param name="Name">The flag without its dashes, which is also its key in <c>appsettings.json</c>.</param>
+/// <param name="Placeholder">Stands for the value in the help; empty for a switch.</param>
+/// <param name="Range">The allowed values; empty if <paramref name="Description"/> says it all.</param>
+internal sealed record Flag(string Name, string Placeholder, string Description, string Default, string Range = "")
+{
+    /// <summary>True if the flag takes no value.</summary>
+    public bool IsSwitch => Placeholder.Length == 0;
+
+    /// <summary>The flag's text in <c>--help</c>.</summary>
+    public string Help => $"{Description}{(Range.Length > 0 ? $" Range: {Range}." : "")} Default: {Default}.";
+}
+
+/// <summary>Holds the values that were given for flags. Each typed method declares a flag and returns its value, or its default if none was given.</summary>
+/// <remarks>An invalid value throws a <see cref="SettingsException"/> that names its source and the allowed values. Not thread-safe.</remarks>
+internal sealed class FlagSet
+{
+    /// <summary>Former names of flags, which still work, and their current names.</summary>
+    public static readonly ImmutableDictionary<string, string> Renamed = new Dictionary<string, string>
+    {
+        ["heartbeat"] = "heartbeat-interval",
+        ["election-timeout-lower"] = "election-timeout-min",
+        ["election-timeout-upper"] = "election-timeout-max",
+        ["kept-log-size"] = "log-retention-size",
+        ["value-limit"] = "max-value-size",
+    }.ToImmutableDictionary();
+
+    private readonly Dictionary<string, (string Text, string Source)> _values = [];
+    private readonly List<Flag> _declared = [];
+
+    /// <summary>Every flag, in the order of <see cref="ServerSettings"/>.</summary>
+    public static IReadOnlyList<Flag> All { get; } = new ServerSettings().Flags._declared;
+
+    /// <summary>Every name that <see cref="TrySet"/> accepts.</summary>
+    public static IEnumerable<string> Names => All.Select(flag => flag.Name).Concat(Renamed.Keys);
+
+    /// <summary>Gives a flag a value, replacing an earlier one.</summary>
+    /// <param name="source">Where the value came from, for messages: the flag, the variable, or the key in the file.</param>
+    /// <returns>False if no flag has that name.</returns>
+    public bool TrySet(string name, string text, string source)
+    {
+        if (!Names.Contains(name))
+        {
+            return false;
+        }
+
+        _values[Renamed.GetValueOrDefault(name, name)] = (text, source);
+        return true;
+    }
+
+    /// <summary>True if the flag was given.</summary>
+    public bool Has(string name) => _values.ContainsKey(name);
+
+    /// <summary>Where a given flag came from.</summary>
+    public string SourceOf(string name) => _values[name].Source;
+
+    /// <summary>An exception that names a given flag's source and value, followed by the reason.</summary>
+    public SettingsException Invalid(string name, string reason)
+    {
+        (string text, string source) = _values[name];
+        return new SettingsException(text.Length == 0 ? $"{source} {reason}" : $"{source} '{text}' {reason}");
+    }
+
+    /// <summary>Text; null if the flag was not given.</summary>
+    /// <param name="shownDefault">Describes the default in the help.</param>
+    public string? Text(string name, string placeholder, string description, string shownDefault = "none") =>
+        Declare(new Flag(name, placeholder, description, shownDefault));
+
+    /// <summary>A comma-separated list without empty entries; empty if the flag was not given.</summary>
+    public ImmutableArray<string> List(string name, string placeholder, string description, string shownDefault = "none")
+    {
+        string[] entries = Text(name, placeholder, description, shownDefault)?.Split(',', StringSplitOptions.TrimEntries) ?? [];
+        return entries.Contains("") ? throw Invalid(name, "has an empty entry: remove the extra comma.") : [.. entries];
+    }
+
+    /// <summary>The trimmed content of a file; null if the flag was not given.</summary>
+    public string? FileContent(string name, string description)
+    {
+        if (Text(name, "FILE", description) is not { } path)
+        {
+            return null;
+        }
+
+        try
+        {
+            return File.ReadAllText(path).Trim() is { Length: > 0 } text ? text : throw Invalid(name, "is an empty file.");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw Invalid(name, $"cannot be read: {e.Message}");
+        }
+    }
+
+    /// <summary>A flag without a value, off by default.</summary>
+    public bool Switch(string name, string description) => Text(name, "", description, "off") switch
+    {
+        // The configuration library capitalizes JSON's true and false.
+        null or "false" or "False" => false,
+        "true" or "True" => true,
+        _ => throw Invalid(name, "must be true or false."),
+    };
+
+    /// <summary>One of several words. The first is the default.</summary>
+    public string Choice(string name, string[] choices, string description)
+    {
+        string choice = Text(name, string.Join('|', choices), description, choices[0]) ?? choices[0];
+        return choices.Contains(choice) ? choice : throw Invalid(name, $"must be {string.Join(" or ", choices)}.");
+    }
+
+    /// <summary>A version of three numbers.</summary>
+    public Version Version(string name, Version fallback, string description)
+    {
+        string text = Text(name, "X.Y.Z", description, fallback.ToString()) ?? fallback.ToString();
+        return System.Version.TryParse(text, out Version? version) && version is { Build: >= 0, Revision: < 0 }
+            ? version : throw Invalid(name, $"must be three numbers, such as {fallback}.");
+    }
+
+    /// <summary>A duration in milliseconds, from <paramref name="min"/> to <paramref name="max"/>.</summary>
+    public int Duration(string name, int fallback, int min, int max, string description, string? shownDefault = null)
+    {
+        if (Declare(name, "DURATION", description, (fallback, min, max), Quantities.FormatDuration, shownDefault) is not { } text)
+        {
+            return fallback;
+        }
+
+        if (!Quantities.TryParseDuration(text, out long milliseconds))
+        {
+            throw Invalid(name, "is not a duration: write a whole number with ms, s, m or h, such as 100ms.");
+        }
+
+        return milliseconds >= min && milliseconds <= max ? (int)milliseconds : throw Invalid(name, $"must be from {min}ms to {max}ms.");
+    }
+
+    /// <summary>A size in bytes, from <paramref name="min"/> to <paramref name="max"/>.</summary>
+    public long Size(string name, long fallback, long min, long max, string description, string? shownDefault = null)
+    {
+        if (Declare(name, "SIZE", description, (fallback, min, max), Quantities.FormatSize, shownDefault) is not { } text)
+        {
+            return fallback;
+        }
+
+        if (!Quantities.TryParseSize(text, out long bytes))
+        {
+            throw Invalid(name, "is not a size: write a whole number of bytes, or one with KiB, MiB or GiB, such as 1MiB.");
+        }
+
+        return bytes >= min && bytes <= max ? bytes : throw Invalid(name, $"must be from {min} to {max} bytes.");
+    }
+
+    /// <summary>A whole number from <paramref name="min"/> to <paramref name="max"/>.</summary>
+    public int Number(string name, int fallback, int min, int max, string description)
+    {
+        if (Declare(name, "NUMBER", description, (fallback, min, max), number => number.ToString(CultureInfo.InvariantCulture), null) is not { } text)
+        {
+            return fallback;
+        }
+
+        return int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int value) && value >= min && value <= max
+            ? value : throw Invalid(name, $"must be a whole number from {min} to {max}.");
+    }
+
+    /// <summary>Declares a numeric flag. A default of 0 is shown as "none".</summary>
+    private string? Declare(
+        string name, string placeholder, string description, (long Default, long Min, long Max) values, Func<long, string> format, string? shownDefault) =>
+        Declare(new Flag(
+            name, placeholder, description, shownDefault ?? (values.Default == 0 ? "none" : format(values.Default)),
+            $"{format(values.Min)} to {format(values.Max)}"));
+
+    private string? Declare(Flag flag)
+    {
+        _declared.Add(flag);
+        if (!_values.TryGetValue(flag.Name, out (string Text, string Source) value))
+        {
+            return null;
+        }
+
+        return value.Text.Trim() is { Length: > 0 } text ? text : throw Invalid(flag.Name, "is empty: give it a value, or leave it out for the default.");
+    }
+}
