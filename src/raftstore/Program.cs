@@ -1,57 +1,47 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
-using Microsoft.AspNetCore.Connections;
-using RaftStore.Cluster.Hosting;
+using System.Text;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon.CommandLine;
 using RaftStore.Daemon.Recovery;
-using RaftStore.Server.Hosting;
+using RaftStore.Server;
 using RaftStore.Services.Status;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>The executable <c>raftstore</c>.</summary>
-public sealed partial class Program
+/// <summary>The program <c>raftstore</c>: runs one <see cref="RaftStoreServer"/>, and owns what belongs to a process: flags, signals, tuning, exit codes.</summary>
+internal static partial class Program
 {
     /// <summary>How long a dying process waits for its last line to be written.</summary>
     private const int LastLineMs = 1000;
 
-    private Program()
-    {
-    }
+    /// <summary>What a shell reports for a process ended by SIGTERM.</summary>
+    private const int SecondSignalExitCode = 128 + 15;
 
-    /// <summary>Runs one node until it is told to stop.</summary>
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
-    public static async Task<int> Main(string[] args)
+    private static async Task<int> Main(string[] args)
     {
-        // A reload during the start must not end the process. SignalLifetime takes over later.
-        using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
+        // A reload during the start must not end the process.
+        using var ignoreHangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
 
-        // Handle a finished socket operation on the thread that notices it: waking another one costs more. The runtime reads this when it makes the first
-        // socket.
+        // Complete a socket operation on the thread that notices it: waking another one costs more. The runtime reads this when it makes the first socket.
         Environment.SetEnvironmentVariable("DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS", "1");
+
         string configurationFile = Path.Combine(AppContext.BaseDirectory, "appsettings.json");
         try
         {
             if (args is [RecoverCommand.Name, .. string[] rest])
             {
                 RecoverCommand.Run(rest, Console.Out);
-                return 0;
             }
-
-            ServerSettings? settings = SettingSources.Load(args, Environment.GetEnvironmentVariables(), configurationFile, Console.Out);
-            if (settings is null)
+            else if (SettingSources.Load(args, Environment.GetEnvironmentVariables(), configurationFile, Console.Out) is { } settings)
             {
-                return 0;
+                using ILoggerFactory loggers = ConsoleLog.Create(configurationFile);
+                await RunAsync(settings, loggers);
             }
 
-            await RunAsync(settings, configurationFile);
             return 0;
-        }
-        catch (SettingsException exception)
-        {
-            PrintLastLine(exception.Message);
-            return NodeFailure.Settings;
         }
         catch (Exception exception)
         {
@@ -66,57 +56,88 @@ public sealed partial class Program
         }
     }
 
-    private static async Task RunAsync(ServerSettings settings, string configurationFile)
+    /// <summary>Runs the server until the first SIGTERM or SIGINT stops it. A second one ends the process at once. SIGHUP reloads the certificates.</summary>
+    private static async Task RunAsync(ServerSettings settings, ILoggerFactory loggers)
     {
-        await using WebApplication app = ServerApp.Build(settings, configurationFile, new ImmediateExit(ExitNow));
-        ILogger logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Host");
-        ServerLog.Starting(logger, ServerVersion.Text, settings.Name, settings.DataPath);
-        string flags = settings.MetricsListen.IsEmpty ? "--listen" : "--listen or --metrics-listen";
+        ILogger log = loggers.CreateLogger("RaftStore.Host");
+        using CancellationTokenSource stop = new();
+        int signals = 0;
+        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnStopSignal);
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnStopSignal);
         try
         {
-            await StartAsync(app, logger);
+            RaftStoreServer server = await RaftStoreServer.StartAsync(
+                settings, loggers, FileSystems.Default, new ProcessTuning(), exception => ExitNow(NodeFailure.From(exception)), stop.Token);
+            using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ =>
+            {
+                ConsoleLog.Reloading(log);
+                server.ReloadCertificates();
+            });
+            _ = NotifyServiceManagerAsync(server, log);
+            stop.Token.Register(() => _ = server.StopAsync());
+            await server.Completion;
         }
-        catch (IOException exception) when (exception.InnerException is AddressInUseException)
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            throw new SettingsException($"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with {flags}.");
-        }
-        catch (SocketException exception)
-        {
-            throw new SettingsException(
-                $"{flags} {string.Join(',', settings.Listen.Concat(settings.MetricsListen))} cannot be bound: {exception.Message.TrimEnd('.')}. Use an "
-                + "address of this machine, and a port that this user may open.");
-        }
-
-        ServerLog.Listening(logger, string.Join(", ", app.Urls));
-        if (settings.IsInsecure)
-        {
-            ServerLog.Insecure(logger);
+            // A signal ended the start.
         }
 
-        await app.WaitForShutdownAsync();
-    }
+        void OnStopSignal(PosixSignalContext context)
+        {
+            context.Cancel = true;
+            if (Interlocked.Increment(ref signals) > 1)
+            {
+                ExitNow(new NodeFailure(SecondSignalExitCode, "A second signal ended the node at once. No acknowledged write is lost."));
+            }
 
-    private static async Task StartAsync(WebApplication app, ILogger logger)
-    {
-        try
-        {
-            await app.StartAsync();
-        }
-        catch (Exception exception)
-        {
-            ServerLog.StartFailed(logger, exception);
-            throw;
+            ConsoleLog.Signalled(log, context.Signal);
+            stop.Cancel();
         }
     }
 
-    /// <summary>Ends the process at once: a node in an unknown state must not do anything more.</summary>
-    private static void ExitNow(int exitCode, string lastLine)
+    private static async Task NotifyServiceManagerAsync(RaftStoreServer server, ILogger log)
+    {
+        NodeService node = server.Services.GetRequiredService<NodeService>();
+        server.Stopping.Register(() => Notify("STOPPING=1", log));
+        await node.WaitUntilServingAsync(server.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!server.Stopping.IsCancellationRequested)
+        {
+            Notify("READY=1", log);
+        }
+    }
+
+    /// <summary>Sends a state as sd_notify(3) describes it. Microsoft's package for systemd does so only if the parent process has that name.</summary>
+    private static void Notify(string state, ILogger log)
+    {
+        if (Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is not { Length: > 0 } path)
+        {
+            return;
+        }
+
+        try
+        {
+            using Socket socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified) { Blocking = false };
+            socket.SendTo(Encoding.ASCII.GetBytes(state), new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path));
+        }
+        catch (Exception e) when (e is SocketException or ArgumentException)
+        {
+            ConsoleLog.NotifyFailed(log, path, e.Message);
+        }
+    }
+
+    /// <summary>Ends the process without any cleanup: a node in an unknown state must not do anything more.</summary>
+    private static void ExitNow(NodeFailure failure)
     {
         // Printing blocks forever if nobody reads the output.
-        Thread printer = new(() => PrintLastLine(lastLine)) { IsBackground = true };
+        Thread printer = new(() => PrintLastLine(failure.Line)) { IsBackground = true };
         printer.Start();
         printer.Join(LastLineMs);
-        Exit(exitCode);
+        if (OperatingSystem.IsWindows())
+        {
+            Environment.Exit(failure.ExitCode);
+        }
+
+        Exit(failure.ExitCode);
     }
 
     private static void PrintLastLine(string line) => Console.Error.WriteLine("raftstore: " + line.ReplaceLineEndings(" "));

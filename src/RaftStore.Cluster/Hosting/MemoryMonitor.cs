@@ -19,6 +19,7 @@ internal sealed class MemoryMonitor : IDisposable
 
     private readonly Replica _replica;
     private readonly MemoryBudget _budget;
+    private readonly IProcessTuning? _tuning;
     private readonly ILogger _log;
     private readonly Lock _gate = new();
     private readonly Timer _timer;
@@ -29,10 +30,11 @@ internal sealed class MemoryMonitor : IDisposable
     private long _collectedBytes;
     private long _liveHeapBytes;
 
-    /// <summary>Starts watching.</summary>
-    public MemoryMonitor(Replica replica, MemoryBudget budget, ILogger log)
+    /// <summary>Starts monitoring.</summary>
+    /// <param name="tuning">Null in an embedded server. It shares the heap with its host, so it forces no collection and counts only the store.</param>
+    public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
     {
-        (_replica, _budget, _log) = (replica, budget, log);
+        (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);
         _timer = new Timer(_ => Check(), state: null, IntervalMs, IntervalMs);
     }
 
@@ -77,7 +79,7 @@ internal sealed class MemoryMonitor : IDisposable
     private void CollectIfDue(long storeBytes)
     {
         // Asking the system is slow, and needless while most of the budget is free.
-        if (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16)
+        if (_tuning is null || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16))
         {
             return;
         }
@@ -88,7 +90,7 @@ internal sealed class MemoryMonitor : IDisposable
         if ((hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + 1000)) && Environment.TickCount64 >= _nextCollectionMs)
         {
             Stopwatch pause = Stopwatch.StartNew();
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+            _tuning.CollectGarbage();
             _nextCollectionMs = Environment.TickCount64 + (PauseFactor * pause.ElapsedMilliseconds);
             _collectedBytes = Environment.WorkingSet - _replica.StoreMemoryBytes;
             _liveHeapBytes = GC.GetTotalMemory(forceFullCollection: false);

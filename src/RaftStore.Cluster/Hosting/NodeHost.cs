@@ -37,22 +37,21 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.</summary>
     private static readonly TimeSpan DisposeLimit = TimeSpan.FromSeconds(1);
 
-    private readonly ServerSettings _settings;
-    private readonly Action<int, string> _onFatal;
-    private readonly Action _onRemoved;
+    private readonly Action<Exception> _onFatal;
     private readonly ILogger _log;
     private readonly TlsFiles? _peerCertificates;
     private readonly PeerNetwork _network;
-    private readonly IFileSystem _files = FileSystems.Default;
     private readonly PeerIdentity _self;
     private readonly StartProgress _progress;
     private readonly TaskCompletionSource<Replica> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _shutdown = new();
+    private readonly CancellationTokenSource _failed = new();
     private readonly Lock _gate = new();
 
     /// <summary>Held while the node starts and while it stops, so that the two never overlap.</summary>
     private readonly Lock _assembly = new();
 
+    private ServerSettings _settings;
     private DataDirectory? _directory;
     private PeerListener? _listener;
     private Admission? _admission;
@@ -64,17 +63,12 @@ internal sealed class NodeHost : IAsyncDisposable
     private int _isRemoved;
 
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
-    /// <param name="settings">The server's settings.</param>
-    /// <param name="loggers">Makes the loggers.</param>
-    /// <param name="onFatal">Called at most once, from any thread, when the node has failed: the exit code and the last line to print. The
-    /// process must end; nothing is retried.</param>
-    /// <param name="onRemoved">Called at most once, from any thread, when the cluster has removed this node: the process must stop cleanly.</param>
-    public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<int, string> onFatal, Action onRemoved)
+    /// <param name="onFatal">Called at most once, from any thread, when the node has failed and is silent.</param>
+    public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<Exception> onFatal)
     {
         _settings = settings;
         Budget = new MemoryBudget(settings.MaxMemoryBytes);
         _onFatal = onFatal;
-        _onRemoved = onRemoved;
         _log = loggers.CreateLogger<NodeHost>();
         _progress = new StartProgress(_log);
         _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
@@ -88,14 +82,26 @@ internal sealed class NodeHost : IAsyncDisposable
         // Leave time for several keep-alives, however short the election timeout is.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
         _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
-            new PeerSockets(new PeerMeter(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Server.Peers"));
+            new PeerSockets(new PeerMeter(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Peers"));
         if (settings.InjectsFaults)
         {
-            ILogger faultLog = loggers.CreateLogger("RaftStore.Server.Faults");
+            ILogger faultLog = loggers.CreateLogger("RaftStore.Faults");
             Faults = new FaultInjector(Clock, _network.Sockets.Meter, faultLog);
             FaultLog.Enabled(faultLog);
         }
     }
+
+    /// <summary>Holds the data directory.</summary>
+    public IFileSystem Files { get; init; } = FileSystems.Default;
+
+    /// <summary>Lets the node tune its process; null if the node does not own the process.</summary>
+    public IProcessTuning? Tuning { get; init; }
+
+    /// <summary>Receives the node's latencies. Set it before <see cref="StartAsync"/>.</summary>
+    public INodeObserver? Observer { get; set; }
+
+    /// <summary>The bound address for peers, as host:port; empty before the start.</summary>
+    public string PeerAddress { get; private set; } = "";
 
     /// <summary>What the node is doing.</summary>
     public NodePhase Phase => Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping : Running is not null ? NodePhase.Running : NodePhase.Forming;
@@ -113,6 +119,9 @@ internal sealed class NodeHost : IAsyncDisposable
 
     /// <summary>Cancelled when the server begins to shut down, while the node still serves its last requests.</summary>
     public CancellationToken Stopping => _shutdown.Token;
+
+    /// <summary>Cancelled by a fatal error. Every client connection must be aborted then.</summary>
+    public CancellationToken Failed => _failed.Token;
 
     /// <summary>The node's clock. Deadlines passed to the node are times on it.</summary>
     public NodeClock Clock { get; } = new();
@@ -175,10 +184,19 @@ internal sealed class NodeHost : IAsyncDisposable
     private RunningNode? Running => Volatile.Read(ref _running);
 
     /// <summary>Opens and locks the data directory and starts listening for peers. Forming or joining a cluster continues in the background.</summary>
-    /// <exception cref="DataDirectoryException">The directory cannot be used (exit code 3).</exception>
-    /// <exception cref="StorageIoException">The disk refused an operation (exit code 4).</exception>
-    /// <exception cref="IOException">The peer address cannot be bound (exit code 2).</exception>
+    /// <exception cref="DataDirectoryException">The directory cannot be used.</exception>
+    /// <exception cref="StorageIoException">The disk refused an operation.</exception>
+    /// <exception cref="IOException">The peer address cannot be bound.</exception>
     public Task StartAsync(CancellationToken cancellation) => Task.Run(Start, cancellation);
+
+    /// <summary>Advertises the bound URL if <c>--listen</c> asked for a free port. Call it before <see cref="StartAsync"/>.</summary>
+    public void UseBoundUrl(string url)
+    {
+        if (ClientUrl.TryParse(_settings.Advertise, out ClientUrl advertised) && advertised.Endpoint.Port == 0)
+        {
+            _settings = _settings with { Advertise = url };
+        }
+    }
 
     /// <summary>Cancels <see cref="Stopping"/>, and ends the startup if the node is still reading its disk.</summary>
     public void BeginShutdown()
@@ -234,12 +252,13 @@ internal sealed class NodeHost : IAsyncDisposable
                 : $"founders {string.Join(',', founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}");
         try
         {
-            _directory = DataDirectory.Open(_files, _settings.DataPath);
+            _directory = DataDirectory.Open(Files, _settings.DataPath);
             NodeIdentity? identity = CheckedIdentity(_directory, founders);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
             Admission admission = new(_settings, _directory, identity, founders, _network, _log, Run, Fail);
             Volatile.Write(ref _admission, admission);
             _listener = new PeerListener(_settings.PeerListen, admission.Reception, _network.Limits, _network.Sockets, _network.Log, Fail);
+            PeerAddress = _listener.Address;
             if (isFormed)
             {
                 Run(identity!);
@@ -297,8 +316,8 @@ internal sealed class NodeHost : IAsyncDisposable
             RunningNode running;
             try
             {
-                running = RunningNode.Start(_settings, _files, _directory!, identity, _admission!.FindMoved,
-                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget), _progress, Fail, Removed);
+                running = RunningNode.Start(_settings, Files, _directory!, identity, _admission!.FindMoved,
+                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer), _progress, Fail, Removed);
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
             {
@@ -316,21 +335,26 @@ internal sealed class NodeHost : IAsyncDisposable
         if (Interlocked.Exchange(ref _isRemoved, 1) == 0)
         {
             StartupLog.RemovedFromCluster(_log, source);
-            _onRemoved();
+            BeginShutdown();
         }
     }
 
-    /// <summary>Ends the process because this node has failed. Only the first call counts.</summary>
-    internal void Fail(Exception exception)
+    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Only the first call counts.</summary>
+    public void Fail(Exception exception)
     {
-        if (Interlocked.Exchange(ref _hasFailed, 1) == 0)
+        if (Interlocked.Exchange(ref _hasFailed, 1) != 0)
         {
-            NodeFailure failure = NodeFailure.From(exception is LostEntriesException lost ? OlderCopy(lost) : exception);
-
-            // A stack trace helps only with our own bugs; elsewhere it would bury the line that says what to do.
-            StartupLog.Fatal(_log, failure.ExitCode, failure.Line, failure.ExitCode == NodeFailure.Invariant ? exception : null);
-            _onFatal(failure.ExitCode, failure.Line);
+            return;
         }
+
+        Exception failure = exception is LostEntriesException lost ? OlderCopy(lost) : exception;
+        _failed.Cancel();
+        _listener?.Dispose();
+        Running?.Halt(failure);
+
+        // A stack trace helps only with our own bugs. Elsewhere it would bury the line that says what to do.
+        StartupLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
+        _onFatal(failure);
     }
 
     private DataDirectoryException OlderCopy(LostEntriesException lost) => new(
@@ -355,13 +379,12 @@ internal sealed class NodeHost : IAsyncDisposable
             }
             catch (StorageIoException hanging)
             {
-                // Ends the process here: closing the files could hang as well.
+                // A thread still waits for the disk. Closing the log could hang too, and the directory must stay locked while that thread may write.
                 Fail(hanging);
+                return;
             }
-            finally
-            {
-                Close();
-            }
+
+            Close();
         }
 
         if (Running is not null)
@@ -377,6 +400,8 @@ internal sealed class NodeHost : IAsyncDisposable
         _listener?.Dispose();
         Running?.Dispose();
         Faults?.Dispose();
+        _peerCertificates?.Dispose();
+        ClientCertificates?.Dispose();
         _directory?.Dispose();
     }
 

@@ -31,7 +31,7 @@ internal sealed class RunningNode : IDisposable
     private readonly FaultInjector? _faults;
     private readonly string _directory;
 
-    private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, NodeDependencies surroundings,
+    private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, NodeDependencies dependencies,
         ServerSettings settings, Action<string> onRemoved)
     {
         Identity = identity;
@@ -39,10 +39,10 @@ internal sealed class RunningNode : IDisposable
         Transport = transport;
         _runtime = runtime;
         _log = log;
-        _watch = new StatusLogger(replica, transport.NameOf, settings, surroundings.Log, onRemoved);
-        _memory = new MemoryMonitor(replica, surroundings.Budget, surroundings.Log);
-        _own = new AddressPublisher(replica, surroundings.Clock, transport.Self, surroundings.Log);
-        _faults = surroundings.Faults;
+        _watch = new StatusLogger(replica, transport.NameOf, settings, dependencies.Log, onRemoved);
+        _memory = new MemoryMonitor(replica, dependencies.Budget, dependencies.Tuning, dependencies.Log);
+        _own = new AddressPublisher(replica, dependencies.Clock, transport.Self, dependencies.Log);
+        _faults = dependencies.Faults;
         _directory = settings.DataPath;
     }
 
@@ -61,18 +61,18 @@ internal sealed class RunningNode : IDisposable
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
     /// <param name="findMoved">Further addresses to try for the node of that name; called before every attempt to connect.</param>
-    /// <param name="surroundings">What the node needs from its host.</param>
+    /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
     /// <param name="onFatal">Called once if the node fails.</param>
     /// <param name="onRemoved">Called when the cluster has removed this node, with the source of the news; may be called several times.</param>
     /// <exception cref="DataDirectoryException">Something in the directory is damaged.</exception>
     public static RunningNode Start(
         ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,
-            NodeDependencies surroundings,
+            NodeDependencies dependencies,
         StartProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
     {
         Stopwatch watch = Stopwatch.StartNew();
-        (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget) = surroundings;
+        (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
         RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
             NowMicroseconds, progress.Take, budget.LogCacheBytes);
         try
@@ -83,11 +83,11 @@ internal sealed class RunningNode : IDisposable
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
                 member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);
-            Replica replica = new(MakeOptions(settings, identity, budget), recovered.Start, faults?.Over(transport) ?? transport);
+            Replica replica = new(MakeOptions(settings, identity, budget, dependencies.Observer), recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
-            NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients, new ProcessTuning());
+            NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients, dependencies.Tuning);
             faults?.Drive(runtime);
-            RunningNode running = new(identity, replica, transport, runtime, recovered.Log, surroundings, settings, onRemoved);
+            RunningNode running = new(identity, replica, transport, runtime, recovered.Log, dependencies, settings, onRemoved);
             runtime.Start();
             transport.Start(new PeerEvents(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved),
                 replica.Status.Configuration);
@@ -111,6 +111,13 @@ internal sealed class RunningNode : IDisposable
         {
             throw new StorageIoException("fdatasync", _directory, -1, TimedOutErrno, "the disk hangs, and the node was told to stop");
         }
+    }
+
+    /// <summary>Stops the node's threads and closes its connections after a fatal error. Waits for nothing, so any thread may call it.</summary>
+    public void Halt(Exception failure)
+    {
+        _runtime.Fail(failure);
+        Transport.Close();
     }
 
     /// <summary>Closes the connections and the log. Call <see cref="Stop"/> first.</summary>
@@ -137,7 +144,7 @@ internal sealed class RunningNode : IDisposable
             .Distinct(StringComparer.OrdinalIgnoreCase),
     ];
 
-    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget)
+    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget, INodeObserver? observer)
     {
         Span<byte> seed = stackalloc byte[sizeof(ulong)];
         RandomNumberGenerator.Fill(seed);
@@ -154,6 +161,7 @@ internal sealed class RunningNode : IDisposable
                 MaxUnappliedBytes = budget.UnappliedBytes,
             },
             Cluster = identity.Cluster,
+            Observer = observer,
             SnapshotLogBytes = settings.SnapshotLogBytes,
             MaxInputBytes = budget.QueuedBytes,
             MemoryQuotaBytes = budget.QuotaBytes,
@@ -185,4 +193,6 @@ internal sealed class RunningNode : IDisposable
 /// <param name="Faults">The fault injector, or null if it is off.</param>
 /// <param name="Log">The node's own log.</param>
 /// <param name="Budget">Its memory.</param>
-internal sealed record NodeDependencies(PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget);
+internal sealed record NodeDependencies(
+    PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget, IProcessTuning? Tuning,
+    INodeObserver? Observer);

@@ -36,8 +36,8 @@ internal static partial class StartupLog
     [LoggerMessage(2206, LogLevel.Information, "Node stopped after {ElapsedMs} ms")]
     public static partial void Stopped(ILogger log, long elapsedMs);
 
-    [LoggerMessage(2207, LogLevel.Critical, "The node exits with code {ExitCode}: {Reason}")]
-    public static partial void Fatal(ILogger log, int exitCode, string reason, Exception? exception);
+    [LoggerMessage(2207, LogLevel.Critical, "The node has failed and stops: {Reason}")]
+    public static partial void Fatal(ILogger log, string reason, Exception? exception);
 
     [LoggerMessage(2300, LogLevel.Information, "{Role} in term {Term} (commit index {CommitIndex}, durable index {DurableIndex})")]
     public static partial void RoleChanged(ILogger log, RaftRole role, long term, long commitIndex, long durableIndex);
@@ -113,7 +113,7 @@ internal static partial class StartupLog
     public static partial void MembersChanged(ILogger log, string voters, string learners, string change, long term, long appliedIndex);
 
     [LoggerMessage(2307, LogLevel.Warning,
-        "This node was removed from its cluster ({Source}). It exits with code 0. You can delete its data directory; its id is never used again")]
+        "This node was removed from its cluster ({Source}). It stops. You can delete its data directory; its id is never used again")]
     public static partial void RemovedFromCluster(ILogger log, string source);
 
     [LoggerMessage(2308, LogLevel.Information, "Handing over leadership before stopping: {Result} (member {Member})")]

@@ -50,10 +50,13 @@ internal sealed class PeerListener : IDisposable
     /// <summary>The bound port; differs from the requested one if that was 0.</summary>
     public int Port => ((System.Net.IPEndPoint)_socket.LocalEndPoint!).Port;
 
+    /// <summary>The bound address, as host:port.</summary>
+    public string Address => _socket.LocalEndPoint!.ToString()!;
+
     /// <summary>Starts accepting connections.</summary>
     public void Start()
     {
-        PeerLog.Listening(_log, _socket.LocalEndPoint!.ToString()!);
+        PeerLog.Listening(_log, Address);
         _thread.Start();
     }
 

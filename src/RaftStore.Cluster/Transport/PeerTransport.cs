@@ -207,8 +207,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Closes everything and waits for the sending threads.</summary>
-    public void Dispose()
+    /// <summary>Closes every connection, without waiting for its thread.</summary>
+    public void Close()
     {
         _farewells.Dispose();
         _stopped.Set();
@@ -221,7 +221,12 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         {
             link.Close();
         }
+    }
 
+    /// <summary>Closes everything and waits for the sending threads.</summary>
+    public void Dispose()
+    {
+        Close();
         foreach (PeerLink link in Links.Values)
         {
             foreach (OutgoingConnection connection in link.Outgoing)

@@ -322,7 +322,7 @@ public sealed class NodeRuntime : IDisposable
     }
 
     /// <summary>Stops all threads after the first failure of any of them, and reports it once.</summary>
-    private void Fail(Exception failure)
+    public void Fail(Exception failure)
     {
         if (Interlocked.Exchange(ref _isFatal, 1) != 0)
         {

@@ -77,8 +77,12 @@ internal sealed class ClientConnections
 
     private static IPAddress AddressOf(ConnectionContext connection) => (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
 
+    private CancellationTokenRegistration AbortOnFailure(ConnectionContext connection) =>
+        _host.Failed.UnsafeRegister(static state => ((ConnectionContext)state!).Abort(), connection);
+
     private async Task ServeMetricsAsync(ConnectionContext connection, ConnectionDelegate next)
     {
+        using CancellationTokenRegistration abort = AbortOnFailure(connection);
         using IDisposable? slot = _metricsLimiter.TryAcquire(connection, AddressOf(connection));
         connection.Features.Set(new MetricsFeature());
         await (slot is null ? Task.CompletedTask : next(connection));
@@ -95,6 +99,7 @@ internal sealed class ClientConnections
 
         if (place.IsGranted)
         {
+            using CancellationTokenRegistration abort = AbortOnFailure(connection);
             using OpeningConnection opening = new(connection);
             await (_host.ClientCertificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
             await next(connection);

@@ -3,7 +3,6 @@ using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
-using Microsoft.Extensions.Logging.Console;
 using Microsoft.Net.Http.Headers;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
@@ -27,7 +26,7 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Hosting;
 
-/// <summary>Builds the process: web server with its limits, log, API and node.</summary>
+/// <summary>Builds the web application: Kestrel with its limits, the services and the APIs.</summary>
 internal static class ServerApp
 {
     /// <summary>The longest request line. It has room for any key of 10 KiB; longer ones may need a transaction.</summary>
@@ -57,31 +56,27 @@ internal static class ServerApp
     private static readonly Encoding Authority = new AuthorityEncoding();
 
     /// <summary>Builds the app; starts and writes nothing.</summary>
-    /// <param name="configurationFile">The path of <c>appsettings.json</c>, for log levels; the file may be missing.</param>
-    public static WebApplication Build(ServerSettings settings, string configurationFile, ImmediateExit exit)
+    public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers)
     {
-        // Lines must end with CR LF: some parsers end a header at a bare LF and others do not.
+        // Lines must end with CR LF: some parsers end a header at a bare LF and others do not. Kestrel has only a process-wide switch for that.
         AppContext.SetSwitch("Microsoft.AspNetCore.Server.Kestrel.DisableHttp1LineFeedTerminators", true);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "raftstore" });
-        builder.Configuration.AddJsonFile(configurationFile, optional: true, reloadOnChange: false);
-        ConfigureLogging(builder);
+        builder.Services.AddSingleton(loggers);
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel => ConfigureKestrel(kestrel, settings));
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.CreateBoundListenSocket = ClientSockets.Listen;
             sockets.MaxReadBufferSize = ReadAheadBytesFor(settings.MaxMemoryBytes);
+
+            // Requests run on the thread that completes the socket operation. No handler blocks, and no code of the embedding program runs there.
             sockets.UnsafePreferInlineScheduling = true;
         });
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
-        builder.Services.AddSingleton(exit);
-        builder.Services.AddSingleton<IHostLifetime, SignalLifetime>();
-        builder.Services.AddSingleton(
-            services => new NodeHost(settings, services.GetRequiredService<ILoggerFactory>(), exit.Now,
-            services.GetRequiredService<IHostApplicationLifetime>().StopApplication));
+        builder.Services.AddSingleton(host);
+        builder.Services.AddSingleton<IHostLifetime, EmbeddedLifetime>();
         builder.Services.AddSingleton(new BodyReader(settings));
-        builder.Services.AddSingleton<NodeReadiness>();
         builder.Services.AddSingleton<ClientLimits>();
         builder.Services.AddSingleton<ClientConnections>();
         builder.Services.AddSingleton<Permissions>();
@@ -107,8 +102,6 @@ internal static class ServerApp
         builder.Services.AddSingleton<HttpApi>();
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageRoomBytes);
         builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<KvService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
-        builder.Services.AddHostedService<NodeHostService>();
-        builder.Services.AddHostedService(services => services.GetRequiredService<NodeReadiness>());
 
         // By then every request has its outcome. What is left are clients that do not finish sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
@@ -122,38 +115,6 @@ internal static class ServerApp
     }
 
     private static long ReadAheadBytesFor(long memoryBytes) => Math.Clamp(memoryBytes / 16 / UnfinishedRequests, MinReadAheadBytes, MaxReadAheadBytes);
-
-    private static void ConfigureLogging(WebApplicationBuilder builder)
-    {
-        builder.Logging.AddSimpleConsole(console =>
-        {
-            console.SingleLine = true;
-            console.UseUtcTimestamp = true;
-            console.TimestampFormat = "yyyy-MM-ddTHH:mm:ss.fffZ ";
-            console.ColorBehavior = LoggerColorBehavior.Disabled;
-        });
-
-        // A thread that logs must never wait until the output is read: every request may depend on that thread.
-        builder.Services.Configure<ConsoleLoggerOptions>(console => console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite);
-        builder.Logging.AddFilter("Microsoft", LogLevel.Warning);
-
-        // It would print a stack trace when startup fails. The program's last line says why and what to do; ServerLog keeps the trace for debugging.
-        builder.Logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
-
-        // Kestrel's errors concern single connections: each client that is cut off would fill a page of the log.
-        builder.Logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
-        builder.Logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
-
-        // It would log each refused call.
-        builder.Logging.AddFilter("Grpc", LogLevel.Critical);
-
-        // If this category logs anything, the framework creates an Activity and a scope for every request. The API logs failed requests itself.
-        builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
-        builder.Logging.AddConfiguration(builder.Configuration.GetSection("Logging"));
-
-        // We print no scopes, and Kestrel would keep one for each connection.
-        builder.Services.Configure<LoggerFilterOptions>(filter => filter.CaptureScopes = false);
-    }
 
     private static void ConfigureKestrel(KestrelServerOptions kestrel, ServerSettings settings)
     {
@@ -174,5 +135,13 @@ internal static class ServerApp
         limits.KeepAliveTimeout = ClientConnections.KeepAliveTimeout;
         limits.MinRequestBodyDataRate = SlowestRate;
         limits.MinResponseDataRate = SlowestRate;
+    }
+
+    /// <summary>Replaces the default lifetime, which would take the process's signals.</summary>
+    private sealed class EmbeddedLifetime : IHostLifetime
+    {
+        public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

@@ -1,6 +1,6 @@
 namespace RaftStore.Server.Hosting;
 
-/// <summary>Log lines of the process (event ids 1000 to 1099). The ids are stable.</summary>
+/// <summary>Log lines of the server's start and stop: event ids 1000 to 1099. The ids are stable.</summary>
 internal static partial class ServerLog
 {
     [LoggerMessage(1000, LogLevel.Information, "RaftStore {Version}: starting node {Name} with data in {DataPath}")]
@@ -9,7 +9,7 @@ internal static partial class ServerLog
     [LoggerMessage(1001, LogLevel.Information, "Serving clients on {Addresses}")]
     public static partial void Listening(ILogger logger, string addresses);
 
-    [LoggerMessage(1002, LogLevel.Information, "Stopping: finishing open requests; a second signal ends the process at once")]
+    [LoggerMessage(1002, LogLevel.Information, "Stopping: finishing open requests")]
     public static partial void Stopping(ILogger logger);
 
     [LoggerMessage(1003, LogLevel.Information, "Stopped in term {Term} at applied index {AppliedIndex}")]
@@ -22,9 +22,6 @@ internal static partial class ServerLog
     [LoggerMessage(1005, LogLevel.Debug, "The start failed")]
     public static partial void StartFailed(ILogger logger, Exception exception);
 
-    [LoggerMessage(1006, LogLevel.Information, "SIGHUP: reading the certificates again")]
-    public static partial void Reloading(ILogger logger);
-
-    [LoggerMessage(1007, LogLevel.Warning, "Cannot notify the service manager at NOTIFY_SOCKET={Socket}: {Why}")]
-    public static partial void NotifyFailed(ILogger logger, string socket, string why);
+    [LoggerMessage(1008, LogLevel.Warning, "This node stores its data through {FileSystem}, which is not meant for production")]
+    public static partial void NotForProduction(ILogger logger, string fileSystem);
 }

@@ -47,6 +47,9 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.Stopping"/>
     public CancellationToken Stopping => host.Stopping;
 
+    /// <inheritdoc cref="NodeHost.Failed"/>
+    public CancellationToken Failed => host.Failed;
+
     /// <inheritdoc cref="NodeHost.Certificates"/>
     public IEnumerable<TlsFiles> Certificates => host.Certificates;
 

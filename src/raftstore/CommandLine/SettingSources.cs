@@ -81,7 +81,8 @@ internal static partial class SettingSources
         foreach (DictionaryEntry entry in environment)
         {
             string variable = (string)entry.Key;
-            if (!variable.StartsWith(EnvironmentPrefix, StringComparison.Ordinal) || IsServiceLink(variable, (string?)entry.Value)
+            if (!variable.StartsWith(EnvironmentPrefix, StringComparison.Ordinal) || variable == FileSystems.EnvironmentVariable
+                || IsServiceLink(variable, (string?)entry.Value)
                 || variable == FileSystems.EnvironmentVariable)
             {
                 continue;

@@ -1,6 +1,8 @@
 using System.Reflection;
 using Microsoft.Extensions.Logging;
 using RaftStore.Cluster.Hosting;
+using RaftStore.Daemon;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Startup;
 
@@ -11,7 +13,7 @@ public sealed class EventIdTests
     {
         (int Id, string Method)[] messages =
         [
-            .. typeof(NodeHost).Assembly.GetTypes()
+            .. new[] { typeof(NodeHost), typeof(NodeService), typeof(RaftStoreServer), typeof(NodeFailure) }.SelectMany(type => type.Assembly.GetTypes())
                 .SelectMany(type => type.GetMethods(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
                 .Select(method => (method.GetCustomAttribute<LoggerMessageAttribute>()?.EventId ?? 0, $"{method.DeclaringType!.Name}.{method.Name}"))
                 .Where(message => message.Item1 != 0),

@@ -3,6 +3,7 @@ using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
+using RaftStore.Daemon;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
@@ -59,21 +60,18 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public async Task StartAsync(ServerSettings settings)
     {
-        NodeHost host = new(settings, NullLoggerFactory.Instance, (exitCode, line) =>
+        NodeHost host = new(settings, NullLoggerFactory.Instance, failure => End(NodeFailure.From(failure).ExitCode, NodeFailure.From(failure).Line));
+        host.Stopping.Register(() => End(0, "removed"));
+        _hosts[settings.Name] = host;
+        await host.StartAsync(CancellationToken.None);
+
+        void End(int exitCode, string line)
         {
             lock (_ends)
             {
                 _ends[settings.Name] = (exitCode, line);
             }
-        }, () =>
-        {
-            lock (_ends)
-            {
-                _ends[settings.Name] = (0, "removed");
-            }
-        });
-        _hosts[settings.Name] = host;
-        await host.StartAsync(CancellationToken.None);
+        }
     }
 
     public async Task StartAllAsync()

@@ -1,4 +1,4 @@
-using RaftStore.Cluster.Hosting;
+using RaftStore.Daemon;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Raft;

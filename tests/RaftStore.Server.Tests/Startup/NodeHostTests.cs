@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
+using RaftStore.Daemon;
 using RaftStore.Raft;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
@@ -151,7 +152,7 @@ public sealed class NodeHostTests
         await cluster.StartAsync("n1");
         cluster.AwaitLeader();
         await using NodeHost second = new(cluster.SettingsOf("n1") with { PeerListen = "127.0.0.1:0" },
-            Microsoft.Extensions.Logging.Abstractions.NullLoggerFactory.Instance, (_, _) => { }, () => { });
+            Microsoft.Extensions.Logging.Abstractions.NullLoggerFactory.Instance, _ => { });
 
         await Assert.ThrowsAsync<DataDirectoryException>(() => second.StartAsync(CancellationToken.None));
 
@@ -203,7 +204,7 @@ public sealed class NodeHostTests
         ServerSettings settings = cluster.SettingsOf("n1") with { InitialMembers = [new InitialMember("n1", "127.0.0.1:1")], AreInitialMembersGiven = isGiven };
         using LineLogger log = new();
 
-        await using NodeHost host = new(settings, log, (_, _) => { }, () => { });
+        await using NodeHost host = new(settings, log, _ => { });
         await host.StartAsync(CancellationToken.None);
 
         Assert.Equal(isGiven, log.Lines.Any(line => line.Contains("--cluster", StringComparison.Ordinal)));

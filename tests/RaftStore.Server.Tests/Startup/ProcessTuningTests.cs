@@ -1,5 +1,5 @@
 using System.Globalization;
-using RaftStore.Cluster.Hosting;
+using RaftStore.Daemon;
 
 namespace RaftStore.Server.Tests.Startup;
 

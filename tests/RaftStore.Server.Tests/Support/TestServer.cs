@@ -1,35 +1,23 @@
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Hosting.Server;
-using Microsoft.AspNetCore.Hosting.Server.Features;
-using Microsoft.AspNetCore.Http.Features;
-using Microsoft.AspNetCore.Mvc.Testing;
 using Microsoft.Extensions.DependencyInjection;
 using RaftStore.Daemon;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>A complete node in this process: the program's own <c>Main</c>, with real sockets and a real data directory.</summary>
+/// <summary>A complete node in this process: an embedded server, with real sockets and a real data directory.</summary>
 internal sealed class TestServer : IAsyncDisposable
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
-    private readonly Factory _factory;
+    private readonly RaftStoreServer _server;
     private readonly DirectoryInfo _data;
 
     private TestServer(Dictionary<string, string> settings)
     {
         _data = Directory.CreateTempSubdirectory("raftstore-test-");
-        settings.TryAdd("data", Path.Combine(_data.FullName, "node"));
-        settings.TryAdd("listen", "http://127.0.0.1:0");
-        settings.TryAdd("peer-listen", "127.0.0.1:0");
         settings.TryAdd("heartbeat-interval", "15ms");
         settings.TryAdd("election-timeout-min", "150ms");
-        _factory = new Factory(settings);
-
-        // No port here: the factory would set it on a server that the program is starting at the same time.
-        _factory.UseKestrel();
-        _factory.StartServer();
-        BaseAddress = new Uri(_factory.Services.GetRequiredService<IServer>().Features.GetRequiredFeature<IServerAddressesFeature>().Addresses.Single());
+        _server = RaftStoreServer.StartAsync(new() { DataDirectory = Path.Combine(_data.FullName, "node"), Flags = settings }).GetAwaiter().GetResult();
+        BaseAddress = _server.ClientUrls.Single();
         Client = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false }) { BaseAddress = BaseAddress, Timeout = Deadline };
     }
 
@@ -51,9 +39,9 @@ internal sealed class TestServer : IAsyncDisposable
     public static TestServer Start(params (string Name, string Value)[] settings)
         => new(settings.ToDictionary(setting => setting.Name, setting => setting.Value));
 
-    /// <summary>A service of the running program.</summary>
+    /// <summary>A service of the server.</summary>
     public T Service<T>()
-        where T : notnull => _factory.Services.GetRequiredService<T>();
+        where T : notnull => _server.Services.GetRequiredService<T>();
 
     /// <summary>Waits until the leader has set the quota from its memory. That happens just after the node is ready.</summary>
     public Task HasQuotaAsync() => UntilAsync(
@@ -81,18 +69,7 @@ internal sealed class TestServer : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Client.Dispose();
-        await _factory.DisposeAsync();
+        await _server.StopAsync();
         _data.Delete(recursive: true);
-    }
-
-    private sealed class Factory(Dictionary<string, string> settings) : WebApplicationFactory<Program>
-    {
-        protected override void ConfigureWebHost(IWebHostBuilder builder)
-        {
-            foreach ((string name, string value) in settings)
-            {
-                builder.UseSetting(name, value);
-            }
-        }
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
@@ -6,10 +7,10 @@ using RaftStore.Raft;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 
-namespace RaftStore.Cluster.Hosting;
+namespace RaftStore.Daemon;
 
 /// <summary>Why a node ended, for the person or program that started it: an exit code and one last line that says what to do.</summary>
-public readonly record struct NodeFailure(int ExitCode, string Line)
+internal readonly record struct NodeFailure(int ExitCode, string Line)
 {
     /// <summary>A setting cannot be used, or a port is taken.</summary>
     public const int Settings = 2;
@@ -48,7 +49,7 @@ public readonly record struct NodeFailure(int ExitCode, string Line)
             Invariant,
             "Out of memory. No acknowledged write is lost. The whole store is held in memory: give the process more and start it again. On the other "
                 + "nodes, delete keys and compact, or lower the quota (kvctl settings), before they run out too."),
-        IOException or ArgumentException or FormatException => new NodeFailure(Settings, exception.Message),
+        SettingsException or IOException or ArgumentException or FormatException => new NodeFailure(Settings, exception.Message),
         _ => new NodeFailure(
             Invariant,
             $"Unexpected failure ({exception.GetType().Name}): {exception.Message}. The node stopped because its state can no longer be trusted. "

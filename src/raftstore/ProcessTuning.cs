@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using RaftStore.Node;
 
-namespace RaftStore.Cluster.Hosting;
+namespace RaftStore.Daemon;
 
 /// <summary>Tunes a process that runs one node and nothing else: it forces a collection before a snapshot is loaded, and chooses the threads' scheduling
 /// policy on Linux.</summary>

@@ -1,0 +1,226 @@
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
+using RaftStore.Node;
+using RaftStore.Server.Hosting;
+using RaftStore.Services.Limits;
+using RaftStore.Services.Status;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Server;
+
+/// <summary>One RaftStore node inside this process, with the HTTP API and etcd's API. Several can run side by side. Thread-safe.</summary>
+/// <remarks>A server takes no signals, forces no garbage collections, and never ends the process.</remarks>
+/// <example><code>await using var server = await RaftStoreServer.StartAsync(new() { DataDirectory = path });</code></example>
+public sealed class RaftStoreServer : IAsyncDisposable
+{
+    private const int ReadyPollMs = 10;
+
+    /// <summary>How long the node may finish pending work when it stops. No acknowledged write is lost if that is too short.</summary>
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly ServerSettings _settings;
+    private readonly NodeHost _host;
+    private readonly WebApplication _app;
+    private readonly NodeService _node;
+    private readonly ILogger _log;
+    private readonly Action<Exception>? _onFatal;
+    private volatile Exception? _failure;
+
+    private RaftStoreServer(ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal)
+    {
+        (_settings, _onFatal, _log) = (settings, onFatal, loggers.CreateLogger("RaftStore.Host"));
+        _host = new NodeHost(settings, loggers, OnFatal) { Files = files, Tuning = tuning };
+        _app = ServerApp.Build(settings, _host, loggers);
+        _host.Observer = Services.GetService<INodeObserver>();
+        _node = Services.GetRequiredService<NodeService>();
+    }
+
+    /// <summary>The bound URLs for clients, with their actual ports; at least one.</summary>
+    public IReadOnlyList<Uri> ClientUrls { get; private set; } = [];
+
+    /// <summary>The bound address for the other nodes, as <c>ADDRESS:PORT</c>.</summary>
+    public string PeerAddress => _host.PeerAddress;
+
+    /// <summary>Cancelled when the server begins to stop, for any reason.</summary>
+    public CancellationToken Stopping => _host.Stopping;
+
+    /// <summary>Completes when the server has stopped and has released its ports and its data directory: after <see cref="StopAsync"/>, or after the
+    /// cluster has removed this node.</summary>
+    /// <remarks>After a fatal error it faults with that error, such as a <see cref="StorageIoException"/>. The node has stopped responding to clients and
+    /// peers by then, and no acknowledged write is lost. If the disk hangs, the data directory stays locked until the process ends.</remarks>
+    public Task Completion { get; private set; } = Task.CompletedTask;
+
+    /// <summary>The server's services.</summary>
+    internal IServiceProvider Services => _app.Services;
+
+    /// <summary>Binds the ports, loads the data directory and starts the node. Bootstrapping or joining a cluster continues in the background; see
+    /// <see cref="WaitUntilReadyAsync"/>.</summary>
+    /// <param name="options">The node's directory, addresses and limits.</param>
+    /// <param name="cancellationToken">Abandons the start, which can take minutes with a large store.</param>
+    /// <exception cref="SettingsException">An option is invalid, or a port for clients cannot be bound.</exception>
+    /// <exception cref="IOException">The port for peers cannot be bound.</exception>
+    /// <exception cref="StorageException">The data directory is in use, damaged or another node's, or its disk has failed.</exception>
+    public static Task<RaftStoreServer> StartAsync(RaftStoreServerOptions options, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+
+        // On the thread pool, so that the server's background work does not capture the caller's synchronization context.
+        return Task.Run(
+            () => StartAsync(options.ToSettings(), options.LoggerFactory, options.FileSystem ?? FileSystems.Default, null, null, cancellationToken),
+            cancellationToken);
+    }
+
+    /// <summary>Waits until the node has confirmed a linearizable read: the cluster has a leader, and this node has caught up.</summary>
+    /// <exception cref="InvalidOperationException">The server stopped first. After a fatal error, that error is the inner exception.</exception>
+    public async Task WaitUntilReadyAsync(CancellationToken cancellationToken = default)
+    {
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);
+        try
+        {
+            await _host.WaitUntilStartedAsync(end.Token).ConfigureAwait(false);
+            while (await _node.ConfirmReadAsync(_settings.RequestTimeoutMs).AsTask().WaitAsync(end.Token).ConfigureAwait(false) != RefusalReason.None)
+            {
+                await Task.Delay(ReadyPollMs, end.Token).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new InvalidOperationException("The server stopped before it was ready.", _failure);
+        }
+    }
+
+    /// <summary>Reloads the certificate files now. The server also notices changes by itself. If a new file is invalid, it logs that and keeps the old one.</summary>
+    public void ReloadCertificates()
+    {
+        foreach (TlsFiles files in _host.Certificates)
+        {
+            files.Look();
+        }
+    }
+
+    /// <summary>Transfers leadership, finishes the open requests, syncs the log and stops.</summary>
+    /// <returns><see cref="Completion"/>.</returns>
+    public Task StopAsync()
+    {
+        _host.BeginShutdown();
+        return Completion;
+    }
+
+    /// <summary>Like <see cref="StopAsync"/>, but does not throw a fatal error again.</summary>
+    public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    /// <summary>Starts a server for a program that owns its process.</summary>
+    /// <param name="onFatal">Called on the failing thread before anything is cleaned up, so it also works when memory has run out.</param>
+    internal static async Task<RaftStoreServer> StartAsync(
+        ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, CancellationToken cancellation)
+    {
+        RaftStoreServer server = new(settings, loggers, files, tuning, onFatal);
+        try
+        {
+            using CancellationTokenRegistration abandon = cancellation.Register(server._host.BeginShutdown);
+            await server.ListenAndLoadAsync();
+            cancellation.ThrowIfCancellationRequested();
+        }
+        catch (Exception exception)
+        {
+            ServerLog.StartFailed(server._log, exception);
+            server._host.BeginShutdown();
+            await server.ShutDownAsync();
+            throw;
+        }
+
+        _ = server.RunBackgroundWorkAsync();
+        server.Completion = server.RunAsync();
+        return server;
+    }
+
+    /// <summary>Binds the client ports before the node starts, so that a port in use leaves nothing on disk.</summary>
+    private async Task ListenAndLoadAsync()
+    {
+        ServerLog.Starting(_log, ServerVersion.Text, _settings.Name, _settings.DataPath);
+        string flags = _settings.MetricsListen.IsEmpty ? "--listen" : "--listen or --metrics-listen";
+        try
+        {
+            await _app.StartAsync();
+        }
+        catch (IOException exception) when (exception.InnerException is AddressInUseException)
+        {
+            throw new SettingsException($"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with {flags}.");
+        }
+        catch (SocketException exception)
+        {
+            throw new SettingsException(
+                $"{flags} {string.Join(',', _settings.Listen.Concat(_settings.MetricsListen))} cannot be bound: {exception.Message.TrimEnd('.')}. Use an "
+                + "address of this machine, and a port that this user may open.");
+        }
+
+        ClientUrls = [.. _app.Urls.Take(_settings.Listen.Length).Select(url => new Uri(url))];
+        _host.UseBoundUrl(_app.Urls.First());
+        await _host.StartAsync(CancellationToken.None);
+        ServerLog.Listening(_log, string.Join(", ", _app.Urls));
+        if (_settings.IsInsecure)
+        {
+            ServerLog.Insecure(_log);
+        }
+
+        if (_host.Files is not PosixFileSystem)
+        {
+            ServerLog.NotForProduction(_log, _host.Files.GetType().Name);
+        }
+    }
+
+    private async Task RunBackgroundWorkAsync()
+    {
+        try
+        {
+            NodeQuota quota = Services.GetRequiredService<NodeQuota>();
+            await _node.CatchUpAsync(Stopping);
+            await quota.RunAsync(Stopping);
+        }
+        catch (OperationCanceledException) when (Stopping.IsCancellationRequested)
+        {
+            // The server is stopping.
+        }
+        catch (Exception exception)
+        {
+            _host.Fail(exception);
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        // The continuation must not run inline: a fatal error cancels the token on one of the node's threads, and the shutdown waits for those.
+        TaskCompletionSource stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Stopping.Register(stopping.SetResult);
+        await stopping.Task;
+        ServerLog.Stopping(_log);
+        await ShutDownAsync();
+        if (_failure is { } failure)
+        {
+            System.Runtime.ExceptionServices.ExceptionDispatchInfo.Throw(failure);
+        }
+
+        ServerLog.Stopped(_log, _node.StatusOrNull?.Term ?? 0, _node.StatusOrNull?.AppliedIndex ?? 0);
+    }
+
+    private async Task ShutDownAsync()
+    {
+        // Another node takes over while the last requests finish, so that the clients of the other nodes hardly notice. A failed node waits for nothing.
+        bool hasFailed = _failure is not null;
+        Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
+        await _app.StopAsync(new CancellationToken(canceled: hasFailed));
+        await transfer.WaitAsync(StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _host.StopAsync(StopTimeout);
+        await _app.DisposeAsync();
+    }
+
+    private void OnFatal(Exception failure)
+    {
+        _onFatal?.Invoke(failure);
+        _failure = failure;
+        _host.BeginShutdown();
+    }
+}

@@ -1,0 +1,134 @@
+using System.Net;
+using System.Net.Sockets;
+using RaftStore.Cluster.Settings;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Server.Tests.Hosting;
+
+/// <summary><see cref="RaftStoreServer"/>, through its public members only.</summary>
+public sealed class EmbeddedServerTests : IDisposable
+{
+    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
+
+    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-embedded-");
+    private readonly HttpClient _client = new() { Timeout = Deadline };
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _data.Delete(recursive: true);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task ThreeServers_OneHasAFatalDiskError_TheOthersKeepServing(bool isLeader)
+    {
+        Dictionary<string, string> cluster = Enumerable.Range(0, 3).ToDictionary(i => $"n{i}", _ => $"127.0.0.1:{Ports.Next()}");
+        MemoryFileSystem[] disks = [new(), new(), new()];
+        RaftStoreServerOptions[] options = [.. disks.Select((disk, i) => new RaftStoreServerOptions
+        {
+            DataDirectory = "/data",
+            FileSystem = disk,
+            Name = $"n{i}",
+            ListenUrl = $"http://127.0.0.1:{Ports.Next()}",
+            InitialCluster = cluster,
+            MaxMemoryBytes = 256 << 20,
+            Flags = { ["election-timeout-min"] = "500ms" },
+        })];
+        await using RaftStoreServer first = await RaftStoreServer.StartAsync(options[0]);
+        await using RaftStoreServer second = await RaftStoreServer.StartAsync(options[1]);
+        await using RaftStoreServer third = await RaftStoreServer.StartAsync(options[2]);
+        RaftStoreServer[] servers = [first, second, third];
+        await Task.WhenAll(servers.Select(server => server.WaitUntilReadyAsync())).WaitAsync(Deadline);
+        await PutAsync(first, "before", "1");
+        int victim = (await FindLeaderAsync(first) + (isLeader ? 0 : 1)) % 3;
+        RaftStoreServer[] survivors = [.. servers.Where(server => server != servers[victim])];
+        using TcpClient idle = new();
+        await idle.ConnectAsync(IPAddress.Loopback, servers[victim].ClientUrls[0].Port);
+
+        disks[victim].BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, 5, "I/O error");
+        await PutAsync(survivors[0], "during", "2");
+
+        StorageIoException failure = await Assert.ThrowsAsync<StorageIoException>(() => servers[victim].Completion.WaitAsync(Deadline));
+        Assert.Contains("I/O error", failure.Message, StringComparison.Ordinal);
+        Assert.True(idle.Client.Poll(Deadline, SelectMode.SelectRead) && idle.Available == 0, "the failed server closes its connections without a response");
+        await Assert.ThrowsAsync<HttpRequestException>(() => GetAsync(servers[victim], "before"));
+        Assert.Same(failure, (await Assert.ThrowsAsync<InvalidOperationException>(() => servers[victim].WaitUntilReadyAsync())).InnerException);
+        await PutAsync(survivors[0], "a", "3");
+        await PutAsync(survivors[1], "b", "4");
+        Assert.Equal(("1", "4", "3"), (await GetAsync(survivors[0], "before"), await GetAsync(survivors[0], "b"), await GetAsync(survivors[1], "a")));
+        Assert.All(survivors, server => Assert.False(server.Completion.IsCompleted));
+
+        // The failed server has released its ports and its directory.
+        disks[victim].BeforeSync = null;
+        await using RaftStoreServer restarted = await RaftStoreServer.StartAsync(options[victim]);
+        await restarted.WaitUntilReadyAsync().WaitAsync(Deadline);
+        Assert.Equal("4", await GetAsync(restarted, "b"));
+    }
+
+    [Fact]
+    public async Task Server_WithOnlyADirectory_ServesOnFreePortsAndAdvertisesThem()
+    {
+        await using RaftStoreServer server = await RaftStoreServer.StartAsync(new() { DataDirectory = _data.FullName });
+        await server.WaitUntilReadyAsync().WaitAsync(Deadline);
+
+        Assert.NotEqual(0, IPEndPoint.Parse(server.PeerAddress).Port);
+        Assert.Contains($"\"http://{server.ClientUrls[0].Authority}\"", await _client.GetStringAsync(new Uri(server.ClientUrls[0], "/v1/cluster")));
+
+        await server.StopAsync().WaitAsync(Deadline);
+        Assert.True(server.Stopping.IsCancellationRequested && server.Completion.IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public async Task Server_OnThePortableFileSystem_KeepsItsDataOverARestartAndWarns()
+    {
+        using LineLogger log = new();
+        RaftStoreServerOptions options = new() { DataDirectory = _data.FullName, FileSystem = new PortableFileSystem(), LoggerFactory = log };
+        await using (RaftStoreServer first = await RaftStoreServer.StartAsync(options))
+        {
+            await PutAsync(first, "key", "value");
+            await Assert.ThrowsAsync<DataDirectoryException>(() => RaftStoreServer.StartAsync(options));
+        }
+
+        await using RaftStoreServer second = await RaftStoreServer.StartAsync(options);
+        await second.WaitUntilReadyAsync().WaitAsync(Deadline);
+
+        Assert.Equal("value", await GetAsync(second, "key"));
+        Assert.Contains(log.Lines, line => line.Contains("not meant for production", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("max-memory", "1KiB", "Flags[\"max-memory\"] '1KiB' must be from")]
+    [InlineData("--quota", "1GiB", "Flags[\"--quota\"] is not a setting")]
+    [InlineData("listen", "http://0.0.0.0:1", "is open to other machines")]
+    public async Task Start_InvalidOption_IsNamedAndWritesNothing(string flag, string value, string message)
+    {
+        RaftStoreServerOptions options = new() { DataDirectory = _data.FullName, Flags = { [flag] = value } };
+
+        Assert.Contains(message, (await Assert.ThrowsAsync<SettingsException>(() => RaftStoreServer.StartAsync(options))).Message, StringComparison.Ordinal);
+        Assert.Empty(_data.EnumerateFileSystemInfos());
+    }
+
+    private async Task<int> FindLeaderAsync(RaftStoreServer server)
+    {
+        string? leader = null;
+        await TestServer.UntilAsync(
+            async () =>
+            {
+                using HttpResponseMessage response = await _client.GetAsync(new Uri(server.ClientUrls[0], "/v1/status"));
+                leader = response.Headers.TryGetValues("RaftStore-Leader", out IEnumerable<string>? names) ? names.Single() : null;
+                return leader is ['n', _];
+            },
+            "there is a leader");
+        return leader![1] - '0';
+    }
+
+    /// <summary>Retries until the write is acknowledged: the cluster may be electing a leader.</summary>
+    private Task PutAsync(RaftStoreServer server, string key, string value) => TestServer.UntilAsync(
+        async () => (await _client.PutAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key), new StringContent(value))).IsSuccessStatusCode,
+        $"{key} is written");
+
+    private Task<string> GetAsync(RaftStoreServer server, string key) => _client.GetStringAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key));
+}
