@@ -348,12 +348,20 @@ internal sealed class NodeHost : IAsyncDisposable
         }
 
         Exception failure = exception is LostEntriesException lost ? OlderCopy(lost) : exception;
-        _failed.Cancel();
-        _listener?.Dispose();
-        Running?.Halt(failure);
+        try
+        {
+            _failed.Cancel();
+            _listener?.Dispose();
+            Running?.Halt(failure);
 
-        // A stack trace helps only with our own bugs. Elsewhere it would bury the line that says what to do.
-        StartupLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
+            // A stack trace helps only with our own bugs. Elsewhere it would bury the line that says what to do.
+            StartupLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
+        }
+        catch (OutOfMemoryException)
+        {
+            // The owner must hear of the failure even so.
+        }
+
         _onFatal(failure);
     }
 
