@@ -97,7 +97,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
     {
         foreach (TlsFiles files in _host.Certificates)
         {
-            files.Look();
+            files.Reload();
         }
     }
 

@@ -10,7 +10,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>The program <c>raftstore</c>: runs one <see cref="RaftStoreServer"/>, and owns what belongs to a process: flags, signals, tuning, exit codes.</summary>
+/// <summary>The program <c>raftstore</c>: runs one <see cref="RaftStoreServer"/>, and owns what belongs to a process: flags, signals, tuning, exit
+/// codes.</summary>
 internal static partial class Program
 {
     /// <summary>How long a dying process waits for its last line to be written.</summary>

@@ -13,14 +13,14 @@ internal sealed class AddressBook
     public ImmutableArray<string> Find(string name) => Volatile.Read(ref _addresses).GetValueOrDefault(name, []);
 
     /// <summary>Records what a round found. A node that was not found keeps its old addresses.</summary>
-    public void Note(IEnumerable<ProbeResult> answers)
+    public void Note(IEnumerable<ProbeResult> results)
     {
         var addresses = _addresses;
         foreach (IGrouping<string,
-            ProbeResult> node in answers.Where(answer => answer.Node is not null).GroupBy(answer => answer.Node!.Name, StringComparer.Ordinal))
+            ProbeResult> node in results.Where(result => result.Node is not null).GroupBy(result => result.Node!.Name, StringComparer.Ordinal))
         {
             addresses = addresses.SetItem(node.Key,
-                [.. node.Select(answer => answer.Node!.PeerAddress).Concat(node.Select(answer => answer.Address)).Where(address => address.Length > 0)
+                [.. node.Select(result => result.Node!.PeerAddress).Concat(node.Select(result => result.Address)).Where(address => address.Length > 0)
                 .Distinct(StringComparer.Ordinal)]);
         }
 

@@ -12,15 +12,15 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Carries the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. A founder connects to every other one
-/// and exchanges statuses, regularly and after every change. A formed node opens no connections, but still answers. So a founder that was away learns that
-/// all have confirmed, and a founder that lost its disk learns that it must not come back.</summary>
+/// <summary>Carries the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. Each initial member connects to every
+/// other one and exchanges statuses, regularly and after every change. A formed node opens no connections, but still responds. So a node that was down learns
+/// that all have confirmed, and one that lost its disk learns that it must not come back.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
-    /// <summary>Time between two exchanges with a founder if nothing changes, in milliseconds.</summary>
+    /// <summary>Time between two exchanges with an initial member if nothing changes, in milliseconds.</summary>
     private const int IntervalMs = 250;
 
-    /// <summary>The most founders, strangers included, that may be connected at a time. Further ones are closed.</summary>
+    /// <summary>The most bootstrap connections that are served at a time, including those of unknown nodes. Further ones are closed.</summary>
     private const int MaxServed = BootstrapCodec.MaxInitialMembers + 8;
 
     /// <summary>The shortest time between two progress lines in the log, in milliseconds.</summary>
@@ -33,12 +33,12 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
     private readonly ILogger _log;
-    private readonly LogThrottle _strangers = new(intervalMs: 10_000);
+    private readonly LogThrottle _unknownSenders = new(intervalMs: 10_000);
     private readonly HashSet<PeerSocket> _dialled = [];
 
     // Under _gate.
-    private Action<BootstrapStep>? _whenOver;
-    private Action<StorageException>? _whenFailed;
+    private Action<BootstrapStep>? _onCompleted;
+    private Action<StorageException>? _onFailed;
     private long _changes;
     private int _served;
     private bool _isOver;
@@ -47,20 +47,17 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     private string _loggedDetail = "";
     private long _loggedMs = long.MinValue;
 
-    /// <summary>Makes the exchange. It answers at once, and connects to others after <see cref="Start"/>.</summary>
+    /// <summary>Creates the client. It responds at once, and connects to others after <see cref="Start"/>.</summary>
     /// <param name="self">This node; it may have no id yet.</param>
-    /// <param name="founders">The founding list, or for a formed node the members of its cluster.</param>
+    /// <param name="initialMembers">The initial members, or for a formed node the members of its cluster.</param>
     /// <param name="identity">The identity on disk.</param>
     /// <param name="writeIdentity">Makes an identity durable.</param>
-    /// <param name="addressesOf">Addresses to try for a founder, the most likely first; at least one. Called before every attempt.</param>
-    /// <param name="limits">Limits and times.</param>
-    /// <param name="sockets">Opens connections.</param>
-    /// <param name="log">Where to log.</param>
-    public BootstrapClient(PeerIdentity self, Configuration founders, NodeIdentity? identity, Action<NodeIdentity> writeIdentity, Func<Member,
+    /// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
+    public BootstrapClient(PeerIdentity self, Configuration initialMembers, NodeIdentity? identity, Action<NodeIdentity> writeIdentity, Func<Member,
         IReadOnlyList<string>> addressesOf, PeerLimits limits, PeerSockets sockets, ILogger log)
     {
         Self = self;
-        _protocol = new BootstrapProtocol(self.Name, founders, identity, DrawRandom);
+        _protocol = new BootstrapProtocol(self.Name, initialMembers, identity, NextRandom);
         _writeIdentity = writeIdentity;
         _addressesOf = addressesOf;
         _limits = limits;
@@ -84,7 +81,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>The other founders, if one of them belongs to a formed cluster; otherwise none.</summary>
+    /// <summary>The other initial members, if one of them belongs to a formed cluster; otherwise none.</summary>
     public IReadOnlyList<Member> OthersIfFormed
     {
         get
@@ -96,18 +93,18 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>The peer address of another founder, according to the founding list; null if it is not in there.</summary>
-    public string? AddressOf(string founder) => _protocol.Others.FirstOrDefault(other => other.Name == founder)?.PeerAddress;
+    /// <summary>The peer address of another initial member, according to the initial cluster; null for an unknown name.</summary>
+    public string? AddressOf(string initialMember) => _protocol.Others.FirstOrDefault(other => other.Name == initialMember)?.PeerAddress;
 
-    /// <summary>Does what this node can do alone, and starts connecting to the other founders.</summary>
-    /// <param name="whenOver">Called once, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. It must not block.</param>
-    /// <param name="whenFailed">Called instead if an identity could not be made durable. It must not block.</param>
-    public void Start(Action<BootstrapStep> whenOver, Action<StorageException> whenFailed)
+    /// <summary>Takes the steps that need no peer, and starts connecting to the other initial members.</summary>
+    /// <param name="onCompleted">Called once, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. It must not block.</param>
+    /// <param name="onFailed">Called instead if an identity could not be made durable. It must not block.</param>
+    public void Start(Action<BootstrapStep> onCompleted, Action<StorageException> onFailed)
     {
         lock (_gate)
         {
-            _whenOver = whenOver;
-            _whenFailed = whenFailed;
+            _onCompleted = onCompleted;
+            _onFailed = onFailed;
             Drive();
         }
 
@@ -118,7 +115,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>Answers a founder for as long as it asks. Blocks, so it runs on the connection's own thread.</summary>
+    /// <summary>Responds to an initial member for as long as it asks. Blocks, so it runs on the connection's own thread.</summary>
     /// <exception cref="HandshakeException">The message is not a status, or not from the node that the handshake named.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Serve(PeerSocket socket, string sender)
@@ -139,7 +136,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
             {
                 BootstrapStatus status = BootstrapCodec.DecodeFrom(sender, bytes);
                 NoteLostDisk(status);
-                socket.SendAll(HandshakeFrames.Encode(BootstrapCodec.Encode(Answer(status))), _limits.HandshakeTimeoutMs);
+                socket.SendAll(HandshakeFrames.Encode(BootstrapCodec.Encode(Respond(status))), _limits.HandshakeTimeoutMs);
             }
         }
         finally
@@ -167,9 +164,9 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>The first hexadecimal digit is never 0. etcdctl would leave that out, and show another cluster id than kvctl does.</summary>
-    private static ulong DrawRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
+    private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
 
-    private BootstrapStatus Answer(BootstrapStatus status)
+    private BootstrapStatus Respond(BootstrapStatus status)
     {
         lock (_gate)
         {
@@ -215,12 +212,12 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
             }
 
             _isOver = true;
-            _whenOver?.Invoke(step);
+            _onCompleted?.Invoke(step);
         }
         catch (StorageException e)
         {
             _isOver = true;
-            _whenFailed?.Invoke(e);
+            _onFailed?.Invoke(e);
         }
     }
 
@@ -256,16 +253,16 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, Random.Shared.NextDouble);
         for (int attempt = 0; ; attempt++)
         {
-            string trouble = "";
+            string error = "";
             try
             {
                 IReadOnlyList<string> addresses = _addressesOf(other);
-                ExchangeUntilOver(other, addresses[attempt % addresses.Count], delay);
+                ExchangeUntilCompleted(other, addresses[attempt % addresses.Count], delay);
                 return;
             }
             catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
             {
-                trouble = e.Message;
+                error = e.Message;
             }
 
             lock (_gate)
@@ -275,23 +272,23 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
                     return;
                 }
 
-                _protocol.RecordError(other.Name, trouble);
+                _protocol.RecordError(other.Name, error);
                 NoteProgress();
                 Monitor.Wait(_gate, delay.Next());
             }
         }
     }
 
-    private void ExchangeUntilOver(Member other, string address, Backoff delay)
+    private void ExchangeUntilCompleted(Member other, string address, Backoff delay)
     {
         using PeerSocket socket = _sockets.Connect(address, _limits.ConnectTimeoutMs);
         Track(socket);
         try
         {
             socket.CheckIsOf(other.Name, other.PeerAddress, address);
-            HandshakeRequest hello = HandshakeRules.CreateBootstrapRequest(Self, other.Name);
-            socket.SendAll(HandshakeFrames.Encode(hello), _limits.HandshakeTimeoutMs);
-            HandshakeRules.CheckResponse(HandshakeFrames.ReadWelcome(socket, _limits.HandshakeTimeoutMs), hello);
+            HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(Self, other.Name);
+            socket.SendAll(HandshakeFrames.Encode(request), _limits.HandshakeTimeoutMs);
+            HandshakeRules.CheckResponse(HandshakeFrames.ReadResponse(socket, _limits.HandshakeTimeoutMs), request);
             delay.Reset();
             bool isLast;
             do
@@ -324,9 +321,9 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
 
         socket.SendAll(frame, _limits.HandshakeTimeoutMs);
-        byte[] answer = HandshakeFrames.Read(socket, BootstrapCodec.MaxLengthBytes, _limits.HandshakeTimeoutMs)
+        byte[] response = HandshakeFrames.Read(socket, BootstrapCodec.MaxLengthBytes, _limits.HandshakeTimeoutMs)
             ?? throw new HandshakeException("the connection was closed");
-        BootstrapStatus status = BootstrapCodec.DecodeFrom(other.Name, answer);
+        BootstrapStatus status = BootstrapCodec.DecodeFrom(other.Name, response);
         lock (_gate)
         {
             Take(status);
@@ -356,9 +353,9 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
             isFormed = _isOver;
         }
 
-        if (isFormed && !status.IsFormed && status.Cluster == ClusterId.None && _strangers.TryPass(Environment.TickCount64, out _))
+        if (isFormed && !status.IsFormed && status.Cluster == ClusterId.None && _unknownSenders.TryPass(Environment.TickCount64, out _))
         {
-            BootstrapLog.EmptyFounder(_log, status.From);
+            BootstrapLog.EmptyInitialMember(_log, status.From);
         }
     }
 }

@@ -3,7 +3,7 @@ using RaftStore.Storage;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Log lines of a cluster's formation: event ids 2100 to 2199, 2309 and 2310.</summary>
+/// <summary>Log lines of bootstrapping and joining: event ids 2100 to 2199, 2309 and 2310.</summary>
 internal static partial class BootstrapLog
 {
     [LoggerMessage(2100, LogLevel.Information, "{Name} is forming its cluster: {Detail}")]
@@ -14,7 +14,7 @@ internal static partial class BootstrapLog
 
     [LoggerMessage(2102, LogLevel.Warning,
         "{Name} wants to form a cluster, but this one is already formed. If it was a member, it has lost its data and will be refused")]
-    public static partial void EmptyFounder(ILogger log, string name);
+    public static partial void EmptyInitialMember(ILogger log, string name);
 
     [LoggerMessage(2309, LogLevel.Information, "Joining: {Detail}")]
     public static partial void Joining(ILogger log, string detail);

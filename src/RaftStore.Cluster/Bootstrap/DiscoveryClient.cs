@@ -7,24 +7,24 @@ using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Repeatedly asks every node that a DNS name lists: first to find founders or a cluster to join, later to find members that have moved. Runs on its
-/// own thread.</summary>
+/// <summary>Repeatedly asks every node that a DNS name lists: first to find initial members or a cluster to join, later to find members that have moved. Runs
+/// on its own thread.</summary>
 internal sealed class DiscoveryClient : IDisposable
 {
     /// <summary>Time between two rounds, in milliseconds, shortened at random by up to a half so that nodes do not ask in step.</summary>
     private const int PauseMs = 1000;
 
-    /// <summary>The same once this node has a cluster: a member that does not answer may be away for days.</summary>
+    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. A member that does not respond may be away for days.</summary>
     private const int SettledPauseMs = 5000;
 
-    /// <summary>Time limit for an answer, in milliseconds. All nodes are asked at the same time.</summary>
-    private const int AnswerTimeoutMs = 2000;
+    /// <summary>Timeout for a response, in milliseconds. All nodes are asked at the same time.</summary>
+    private const int ResponseTimeoutMs = 2000;
 
     private readonly object _gate = new();
     private readonly DiscoverTarget _target;
     private readonly IHostResolver _resolver;
     private readonly PeerIdentity _self;
-    private readonly PeerDiscovery _search;
+    private readonly PeerDiscovery _discovery;
     private readonly PeerNetwork _network;
     private readonly Thread _thread;
     private volatile string _detail = "looking for other nodes through DNS";
@@ -35,18 +35,17 @@ internal sealed class DiscoveryClient : IDisposable
     private long _lastRoundMs = long.MinValue;
     private bool _isStopped;
 
-    /// <summary>Creates the exchange. It sends nothing yet.</summary>
+    /// <summary>Creates the client. It sends nothing yet.</summary>
     /// <param name="target">The DNS name and port.</param>
     /// <param name="resolver">Resolves the name.</param>
-    /// <param name="self">This node.</param>
-    /// <param name="search">Decides what to do while this node has no cluster.</param>
+    /// <param name="discovery">Decides what to do while this node has no cluster.</param>
     /// <param name="network">Limits, counters and log.</param>
-    public DiscoveryClient(DiscoverTarget target, IHostResolver resolver, PeerIdentity self, PeerDiscovery search, PeerNetwork network)
+    public DiscoveryClient(DiscoverTarget target, IHostResolver resolver, PeerIdentity self, PeerDiscovery discovery, PeerNetwork network)
     {
         _target = target;
         _resolver = resolver;
         _self = self;
-        _search = search;
+        _discovery = discovery;
         _network = network;
         _thread = new Thread(Run) { IsBackground = true, Name = "discovery" };
     }
@@ -60,8 +59,8 @@ internal sealed class DiscoveryClient : IDisposable
     /// <summary>The state of the search in one sentence. Any thread may read it.</summary>
     public string Detail => _detail;
 
-    /// <summary>Starts asking.</summary>
-    /// <param name="conclude">Called with every step, on the exchange's thread, until <see cref="Settle"/>; null if this node already has a
+    /// <summary>Starts probing.</summary>
+    /// <param name="conclude">Called with every step, on the client's thread, until <see cref="Settle"/>; null if this node already has a
     /// cluster.</param>
     public void Start(Action<DiscoveryStep>? conclude)
     {
@@ -69,7 +68,7 @@ internal sealed class DiscoveryClient : IDisposable
         _thread.Start();
     }
 
-    /// <summary>This node has a cluster. From now on it asks only after <see cref="Want"/>.</summary>
+    /// <summary>Ends the search, because this node has a cluster. From now on it probes only after <see cref="Want"/>.</summary>
     public void Settle()
     {
         lock (_gate)
@@ -78,7 +77,7 @@ internal sealed class DiscoveryClient : IDisposable
         }
     }
 
-    /// <summary>Requests another round, because a member does not answer at its known address. Never blocks.</summary>
+    /// <summary>Requests another round, because a member does not respond at its known address. Never blocks.</summary>
     public void Want()
     {
         lock (_gate)
@@ -102,9 +101,9 @@ internal sealed class DiscoveryClient : IDisposable
     {
         while (WaitForRound())
         {
-            (string[] shown, string trouble) = Resolve();
-            ProbeResult[] answers = UnservedAddresses.Excuse(Ask(_search.AddressesToProbe(shown)), Unserved);
-            Book.Note(answers);
+            (string[] shown, string error) = Resolve();
+            ProbeResult[] results = UnservedAddresses.Exclude(Ask(_discovery.AddressesToProbe(shown)), Unserved);
+            Book.Note(results);
             Action<DiscoveryStep>? conclude;
             lock (_gate)
             {
@@ -113,7 +112,7 @@ internal sealed class DiscoveryClient : IDisposable
 
             if (conclude is not null)
             {
-                DiscoveryStep step = _search.CompleteRound(answers, shown, trouble, Environment.TickCount64);
+                DiscoveryStep step = _discovery.CompleteRound(results, shown, error, Environment.TickCount64);
                 Note(step.Detail);
                 conclude(step);
             }
@@ -145,7 +144,7 @@ internal sealed class DiscoveryClient : IDisposable
         }
     }
 
-    private (string[] Shown, string Trouble) Resolve()
+    private (string[] Shown, string Error) Resolve()
     {
         try
         {
@@ -164,29 +163,29 @@ internal sealed class DiscoveryClient : IDisposable
 
     private ProbeResult[] Ask(IReadOnlyList<string> addresses)
     {
-        ProbeResult?[] answers = new ProbeResult?[addresses.Count];
+        ProbeResult?[] results = new ProbeResult?[addresses.Count];
         Thread[] threads = [.. Enumerable.Range(0, addresses.Count)
-            .Select(place => new Thread(() => Volatile.Write(ref answers[place], Ask(addresses[place])), maxStackSize: 256 << 10) { IsBackground = true,
-            Name = $"asking {addresses[place]}" })];
+            .Select(index => new Thread(() => Volatile.Write(ref results[index], Ask(addresses[index])), maxStackSize: 256 << 10) { IsBackground = true,
+            Name = $"asking {addresses[index]}" })];
         foreach (Thread thread in threads)
         {
             thread.Start();
         }
 
-        // Connecting and answering have a time limit each; only a resolver that hangs takes longer.
-        long deadlineMs = Environment.TickCount64 + (2 * AnswerTimeoutMs);
+        // Connecting and responding have a timeout each; only a resolver that hangs takes longer.
+        long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
         foreach (Thread thread in threads)
         {
             thread.Join((int)Math.Max(0, deadlineMs - Environment.TickCount64));
         }
 
-        return [.. addresses.Select((address, place) => Volatile.Read(ref answers[place]) ?? new ProbeResult(address, null, "no answer in time"))];
+        return [.. addresses.Select((address, index) => Volatile.Read(ref results[index]) ?? new ProbeResult(address, null, "no answer in time"))];
     }
 
     private ProbeResult Ask(string address)
     {
-        PeerProbe probe = PeerProbe.Ask(_self, address, AnswerTimeoutMs, _network.Sockets);
-        return new ProbeResult(address, probe.Node, probe.Trouble);
+        PeerProbe probe = PeerProbe.Ask(_self, address, ResponseTimeoutMs, _network.Sockets);
+        return new ProbeResult(address, probe.Node, probe.Error);
     }
 
     private void Note(string detail)
@@ -194,7 +193,7 @@ internal sealed class DiscoveryClient : IDisposable
         if (!string.Equals(detail, _detail, StringComparison.Ordinal))
         {
             _detail = detail;
-            DiscoveryLog.Searching(_network.Log, _self.Name, _target.ToString(), detail);
+            DiscoveryLog.Discovering(_network.Log, _self.Name, _target.ToString(), detail);
         }
     }
 }

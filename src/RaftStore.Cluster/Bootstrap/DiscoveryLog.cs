@@ -6,10 +6,10 @@ namespace RaftStore.Cluster.Bootstrap;
 internal static partial class DiscoveryLog
 {
     [LoggerMessage(2400, LogLevel.Information, "{Name} is looking for other nodes at {Target}: {Detail}")]
-    public static partial void Searching(ILogger log, string name, string target, string detail);
+    public static partial void Discovering(ILogger log, string name, string target, string detail);
 
     [LoggerMessage(2401, LogLevel.Information, "{Name} founds a cluster with {Founders}: every node at {Target} agrees")]
-    public static partial void Founding(ILogger log, string name, string founders, string target);
+    public static partial void Bootstrapping(ILogger log, string name, string initialMembers, string target);
 
     [LoggerMessage(2402, LogLevel.Information,
         "This node (id {Id}) has moved. Old addresses: {OldPeer} for peers, {OldClient} for clients. Telling the cluster the new ones: {NewPeer}, {NewClient}")]

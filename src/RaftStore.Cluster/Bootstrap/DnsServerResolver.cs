@@ -10,10 +10,10 @@ internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
 {
     private readonly LookupClient _client = new(new LookupClientOptions(server)
     {
-        // A founder that has just started must show up in the next round.
+        // An initial member that has just started must show up in the next round.
         UseCache = false,
 
-        // A datagram may be lost, so each question is asked twice.
+        // A datagram may be lost, so each query is sent twice.
         Timeout = TimeSpan.FromSeconds(1),
         Retries = 1,
 
@@ -37,10 +37,10 @@ internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
         {
             return _client.Query(name, type);
         }
-        catch (Exception trouble) when (trouble is DnsResponseException or DnsResponseParseException or ArgumentException)
+        catch (Exception error) when (error is DnsResponseException or DnsResponseParseException or ArgumentException)
         {
-            // The library reports some damaged answers as an ArgumentException.
-            throw new SocketException((int)SocketError.NoRecovery, $"the DNS server {server} does not answer: {trouble.Message.Split('\n')[0]}");
+            // The library reports some damaged responses as an ArgumentException.
+            throw new SocketException((int)SocketError.NoRecovery, $"the DNS server {server} does not answer: {error.Message.Split('\n')[0]}");
         }
     }
 }

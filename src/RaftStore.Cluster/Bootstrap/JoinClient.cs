@@ -19,10 +19,10 @@ internal sealed class JoinClient : IDisposable
     /// <summary>Time between two attempts, in milliseconds.</summary>
     private const int PauseMs = 500;
 
-    /// <summary>The longest answer accepted: enough for a configuration with a thousand members.</summary>
-    private const int MaxAnswerBytes = 4 << 20;
+    /// <summary>The longest response accepted: enough for a configuration with a thousand members.</summary>
+    private const int MaxResponseBytes = 4 << 20;
 
-    private const string NoAnswer = "it closed the connection without an HTTP answer; use the member's client URL, not its peer address";
+    private const string NoResponse = "it closed the connection without an HTTP answer; use the member's client URL, not its peer address";
 
     private readonly ServerSettings _settings;
     private readonly ulong _instance;
@@ -32,12 +32,10 @@ internal sealed class JoinClient : IDisposable
     private readonly CancellationTokenSource _stop = new();
     private volatile string _detail = "asking the cluster to add this node";
 
-    /// <summary>Creates the exchange. It sends nothing yet.</summary>
-    /// <param name="settings">The server's settings.</param>
+    /// <summary>Creates the client. It sends nothing yet.</summary>
     /// <param name="instance">The number of this node's data directory, already durable.</param>
     /// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
-    /// <param name="credentials">For members that use TLS: this node's certificate, and whom it trusts.</param>
-    /// <param name="log">Where to log.</param>
+    /// <param name="credentials">For members that use TLS: this node's certificate, and the CAs that it trusts.</param>
     public JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, TlsCredentials? credentials, ILogger log)
     {
         _settings = settings;
@@ -54,7 +52,7 @@ internal sealed class JoinClient : IDisposable
         _client = new HttpClient(handler)
         {
             Timeout = TimeSpan.FromMilliseconds(2 * settings.RequestTimeoutMs),
-            MaxResponseContentBufferSize = MaxAnswerBytes,
+            MaxResponseContentBufferSize = MaxResponseBytes,
         };
         if (settings.JoinToken is { } token)
         {
@@ -65,7 +63,7 @@ internal sealed class JoinClient : IDisposable
     /// <summary>What this node is waiting for, in one sentence. Any thread may read it.</summary>
     public string Detail => _detail;
 
-    /// <summary>Asks until there is a final answer.</summary>
+    /// <summary>Asks until there is a final response.</summary>
     /// <returns>This node's identity in the cluster; null if <see cref="Dispose"/> was called first.</returns>
     /// <exception cref="DataDirectoryException">The cluster refuses this node for good.</exception>
     public async Task<NodeIdentity?> RunAsync()
@@ -106,7 +104,7 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // Another waiting node would say what it waits for, perhaps for this one.
+            // The detail of a node that is not ready describes what it waits for, which may be this node.
             string? type = MemberOf(text, "type");
             string reason = type == "urn:raftstore:error:not-ready" ? "it is not in a cluster yet, or has no leader"
                 : MemberOf(text, "detail") ?? $"it answered {(int)response.StatusCode}";
@@ -129,9 +127,9 @@ internal sealed class JoinClient : IDisposable
         return null;
     }
 
-    private void Note(string trouble)
+    private void Note(string error)
     {
-        string detail = $"waiting to join the cluster ({trouble})";
+        string detail = $"waiting to join the cluster ({error})";
         if (!string.Equals(detail, _detail, StringComparison.Ordinal))
         {
             _detail = detail;
@@ -166,7 +164,7 @@ internal sealed class JoinClient : IDisposable
             : throw new FormatException("its members do not include this node as requested, or are being changed");
     }
 
-    /// <summary>A property of an error answer; null if it is not one.</summary>
+    /// <summary>A property of an error response; null if it is not one.</summary>
     private static string? MemberOf(string text, string name)
     {
         try

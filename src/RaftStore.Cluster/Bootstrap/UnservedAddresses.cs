@@ -5,8 +5,8 @@ using RaftStore.Node.Bootstrap;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>With IPv4 and IPv6 together, DNS lists a node twice, but it may listen on one family only. Founding waits for every listed address. So each node
-/// names its addresses of the other family, and nobody waits for those.</summary>
+/// <summary>With IPv4 and IPv6 together, DNS lists a node twice, but it may listen on one family only. Bootstrapping waits for every listed address. So each
+/// node names its addresses of the other family, and the others do not wait for those.</summary>
 internal static class UnservedAddresses
 {
     private const int MaxCount = 32;
@@ -18,10 +18,10 @@ internal static class UnservedAddresses
             .Where(address => address.AddressFamily != bound.AddressFamily && !address.IsIPv6LinkLocal).Take(MaxCount).Select(address => $"{address}")]
         : [];
 
-    /// <summary>The answers of a round, without the silence at addresses that this node or one that answered has named.</summary>
-    public static ProbeResult[] Excuse(ProbeResult[] answers, IEnumerable<string> own)
+    /// <summary>The results of a round, without the failed probes of addresses that some node has named as unserved.</summary>
+    public static ProbeResult[] Exclude(ProbeResult[] results, IEnumerable<string> own)
     {
-        HashSet<string> unserved = [.. own, .. answers.SelectMany(answer => answer.Node?.UnservedAddresses ?? [])];
-        return Array.FindAll(answers, answer => answer.Node is not null || !HostPort.TryParse(answer.Address, out HostPort at) || !unserved.Contains(at.Host));
+        HashSet<string> unserved = [.. own, .. results.SelectMany(result => result.Node?.UnservedAddresses ?? [])];
+        return Array.FindAll(results, result => result.Node is not null || !HostPort.TryParse(result.Address, out HostPort at) || !unserved.Contains(at.Host));
     }
 }

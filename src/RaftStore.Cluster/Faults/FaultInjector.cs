@@ -23,9 +23,7 @@ internal sealed class FaultInjector : IDisposable
     private long _framesDelayed;
 
     /// <summary>Starts without faults.</summary>
-    /// <param name="clock">The node's clock.</param>
     /// <param name="meter">Counts delayed frames that are refused.</param>
-    /// <param name="log">Logs the faults.</param>
     public FaultInjector(NodeClock clock, PeerMeter meter, ILogger log)
     {
         _clock = clock;
@@ -73,7 +71,7 @@ internal sealed class FaultInjector : IDisposable
             return receive(from, channel, frame);
         }
 
-        Meet(fault, frame.Length, () =>
+        Inject(fault, frame.Length, () =>
         {
             if (receive(from, channel, frame) is not null)
             {
@@ -116,7 +114,7 @@ internal sealed class FaultInjector : IDisposable
     }
 
     /// <returns>False if the frame is lost.</returns>
-    private bool Meet(PeerFault fault, int bytes, Action happen)
+    private bool Inject(PeerFault fault, int bytes, Action happen)
     {
         if (!fault.Drops && _delays.TryAdd(fault.DelayMs, bytes, happen))
         {
@@ -138,7 +136,7 @@ internal sealed class FaultInjector : IDisposable
             }
 
             // A network does not report lost frames.
-            injector.Meet(fault, frame.LengthBytes, () => transport.Send(to, channel, frame));
+            injector.Inject(fault, frame.LengthBytes, () => transport.Send(to, channel, frame));
             return true;
         }
 

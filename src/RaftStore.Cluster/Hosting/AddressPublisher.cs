@@ -12,12 +12,12 @@ namespace RaftStore.Cluster.Hosting;
 internal sealed class AddressPublisher : IDisposable
 {
     /// <summary>Time between two checks, in milliseconds.</summary>
-    private const int LookMs = 250;
+    private const int PollMs = 250;
 
     /// <summary>Time to wait after a failed attempt, in milliseconds.</summary>
     private const int RetryMs = 2000;
 
-    /// <summary>Time limit of one attempt, in milliseconds.</summary>
+    /// <summary>Timeout of one attempt, in milliseconds.</summary>
     private const int AttemptMs = 5000;
 
     private readonly Replica _replica;
@@ -42,8 +42,6 @@ internal sealed class AddressPublisher : IDisposable
     public void Dispose() => _stop.Cancel();
 
     /// <summary>The change that gives the cluster this node's addresses.</summary>
-    /// <param name="self">This node.</param>
-    /// <param name="members">The configuration.</param>
     /// <returns>Null if the addresses are right.</returns>
     public static UpdateMember? FindChange(PeerIdentity self, Configuration members)
     {
@@ -58,7 +56,7 @@ internal sealed class AddressPublisher : IDisposable
         bool isClientNew = !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
             && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client) && client.Endpoint.Port != 0;
 
-        // A founder's entry has no client address. The others learn it from handshakes, so a missing one needs no log entry.
+        // An initial member's entry has no client address. The others learn it from handshakes, so a missing one needs no log entry.
         bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
         return isWorthIt ? new UpdateMember(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
     }
@@ -71,7 +69,7 @@ internal sealed class AddressPublisher : IDisposable
         {
             while (!_stop.IsCancellationRequested)
             {
-                await Task.Delay(LookMs, _stop.Token);
+                await Task.Delay(PollMs, _stop.Token);
                 NodeStatus status = _replica.Status;
                 bool canLook = !status.Leader.IsNone && !status.IsRemoved && status.AppliedConfiguration.IsMember(_self.Id);
                 if (!canLook)
@@ -108,7 +106,7 @@ internal sealed class AddressPublisher : IDisposable
                     told = outcome.Result;
                 }
 
-                await Task.Delay(mayBeDone ? LookMs : RetryMs, _stop.Token);
+                await Task.Delay(mayBeDone ? PollMs : RetryMs, _stop.Token);
             }
         }
         catch (OperationCanceledException)

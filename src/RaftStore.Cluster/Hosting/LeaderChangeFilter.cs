@@ -18,7 +18,7 @@ internal sealed class LeaderChangeFilter(NodeId leader, long term)
     /// <param name="leader">The leader; none if this node knows none.</param>
     /// <param name="term">This node's term.</param>
     /// <param name="nowMs">A clock that never goes back.</param>
-    public LeaderChange Look(NodeId leader, long term, long nowMs)
+    public LeaderChange Check(NodeId leader, long term, long nowMs)
     {
         if (!leader.IsNone)
         {

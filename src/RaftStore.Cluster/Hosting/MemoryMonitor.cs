@@ -102,11 +102,11 @@ internal sealed class MemoryMonitor : IDisposable
         NodeStatus status = _replica.Status;
         if (_isLow)
         {
-            StartupLog.MemoryGone(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
+            NodeLog.MemoryLow(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
         }
         else
         {
-            StartupLog.MemoryBack(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
+            NodeLog.MemoryRecovered(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
         }
     }
 }

@@ -21,7 +21,7 @@ namespace RaftStore.Cluster.Hosting;
 /// <summary>What a node is doing.</summary>
 public enum NodePhase
 {
-    /// <summary>Starting, or waiting for the other founders.</summary>
+    /// <summary>Starting, or waiting for the other initial members.</summary>
     Forming,
 
     /// <summary>The cluster is formed and the node takes part in it.</summary>
@@ -31,7 +31,7 @@ public enum NodePhase
     Stopping,
 }
 
-/// <summary>Starts and stops one node: data directory, cluster formation, peers, log, state machine, pump. Any thread may use it.</summary>
+/// <summary>Starts and stops one node: data directory, bootstrap, peers, log, state machine, event loop. Thread-safe.</summary>
 internal sealed class NodeHost : IAsyncDisposable
 {
     /// <summary>How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.</summary>
@@ -42,23 +42,23 @@ internal sealed class NodeHost : IAsyncDisposable
     private readonly TlsFiles? _peerCertificates;
     private readonly PeerNetwork _network;
     private readonly PeerIdentity _self;
-    private readonly StartProgress _progress;
+    private readonly StartupProgress _progress;
     private readonly TaskCompletionSource<Replica> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _shutdown = new();
     private readonly CancellationTokenSource _failed = new();
     private readonly Lock _gate = new();
 
     /// <summary>Held while the node starts and while it stops, so that the two never overlap.</summary>
-    private readonly Lock _assembly = new();
+    private readonly Lock _lifecycle = new();
 
     private ServerSettings _settings;
     private DataDirectory? _directory;
     private PeerListener? _listener;
-    private Admission? _admission;
+    private Bootstrapper? _bootstrapper;
     private RunningNode? _running;
     private MembersView? _members;
     private Task? _stopping; // written under _gate
-    private Task? _handingOver; // under _gate
+    private Task? _transfer; // under _gate
     private int _hasFailed;
     private int _isRemoved;
 
@@ -70,7 +70,7 @@ internal sealed class NodeHost : IAsyncDisposable
         Budget = new MemoryBudget(settings.MaxMemoryBytes);
         _onFatal = onFatal;
         _log = loggers.CreateLogger<NodeHost>();
-        _progress = new StartProgress(_log);
+        _progress = new StartupProgress(_log);
         _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
 
         ILogger security = loggers.CreateLogger("RaftStore.Security");
@@ -106,7 +106,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>What the node is doing.</summary>
     public NodePhase Phase => Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping : Running is not null ? NodePhase.Running : NodePhase.Forming;
 
-    /// <summary>While forming: what the node is waiting for, in one sentence for status and health.</summary>
+    /// <summary>Before the node has started: what the node is waiting for, in one sentence for status and health.</summary>
     public string PhaseDetail => Phase switch
     {
         NodePhase.Running => "",
@@ -115,7 +115,7 @@ internal sealed class NodeHost : IAsyncDisposable
     };
 
     /// <summary>What a node without a cluster is waiting for; null if it is only loading its own data.</summary>
-    public string? WaitsFor => Volatile.Read(ref _admission)?.Detail is { Length: > 0 } detail ? detail : null;
+    public string? WaitsFor => Volatile.Read(ref _bootstrapper)?.Detail is { Length: > 0 } detail ? detail : null;
 
     /// <summary>Cancelled when the server begins to shut down, while the node still serves its last requests.</summary>
     public CancellationToken Stopping => _shutdown.Token;
@@ -126,7 +126,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The node's clock. Deadlines passed to the node are times on it.</summary>
     public NodeClock Clock { get; } = new();
 
-    /// <summary>Who sends requests.</summary>
+    /// <summary>Counts the clients that sent requests lately.</summary>
     public RecentClients Clients { get; } = new();
 
     /// <summary>The certificates for clients; null without TLS.</summary>
@@ -138,23 +138,23 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The fault injector, or null if it is off.</summary>
     internal FaultInjector? Faults { get; }
 
-    /// <summary>The node, or null while forming.</summary>
+    /// <summary>The replica; null until the node has started.</summary>
     public Replica? Replica => Running?.Replica;
 
     /// <summary>The replica, for callers that run only after the start.</summary>
     /// <exception cref="InvalidOperationException">The node has not started.</exception>
     public Replica StartedReplica => Replica ?? throw new InvalidOperationException("The node has not started.");
 
-    /// <summary>Completes with the node once it is there.</summary>
+    /// <summary>Completes with the replica once the node has started.</summary>
     public Task<Replica> WaitUntilStartedAsync(CancellationToken cancel) => _started.Task.WaitAsync(cancel);
 
     /// <summary>How the node's memory is divided.</summary>
     internal MemoryBudget Budget { get; }
 
-    /// <summary>This node's id; none while forming.</summary>
+    /// <summary>This node's id; none before the node has started.</summary>
     public NodeId Id => Running?.Identity.Node ?? NodeId.None;
 
-    /// <summary>The cluster's id; none while forming.</summary>
+    /// <summary>The cluster's id; none before the node has started.</summary>
     public ClusterId Cluster => Running?.Identity.Cluster ?? ClusterId.None;
 
     /// <summary>The members with their client addresses, as learned from handshakes; an unknown address is empty.</summary>
@@ -205,22 +205,22 @@ internal sealed class NodeHost : IAsyncDisposable
         _shutdown.Cancel();
     }
 
-    /// <summary>Asks who answers at a peer address.</summary>
+    /// <summary>Probes a peer address to learn which node is there.</summary>
     /// <param name="peer">host:port.</param>
-    /// <param name="timeoutMs">Time limit in milliseconds.</param>
+    /// <param name="timeoutMs">Timeout in milliseconds.</param>
     internal Task<PeerProbe> ProbeAsync(string peer, int timeoutMs) => PeerProbe.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
-    /// <summary>If this node leads, hands leadership to another voter. This takes at most the lower election timeout. If it fails, the others
+    /// <summary>If this node leads, transfers leadership to another voter. This takes at most the minimum election timeout. If it fails, the others
     /// simply hold an election. A second call waits for the first.</summary>
     public Task TransferLeadershipAsync()
     {
         lock (_gate)
         {
-            return _handingOver ??= Task.Run(HandOverOnceAsync);
+            return _transfer ??= Task.Run(TransferOnceAsync);
         }
     }
 
-    private async Task HandOverOnceAsync()
+    private async Task TransferOnceAsync()
     {
         if (Running is not { Replica: { } replica } || replica.Status is not { Role: RaftRole.Leader } status || status.Configuration.IsSoleVoter(status.Id))
         {
@@ -228,7 +228,7 @@ internal sealed class NodeHost : IAsyncDisposable
         }
 
         AdminOutcome outcome = await replica.TransferLeadershipAsync(NodeId.None, Clock.NowMs + _settings.MinElectionTimeoutMs).ConfigureAwait(false);
-        StartupLog.HandedOver(_log, outcome.Result, outcome.Member);
+        NodeLog.TransferredLeadership(_log, outcome.Result, outcome.Member);
     }
 
     /// <summary>Finishes pending work for at most <paramref name="limit"/>, syncs, closes. A second call waits for the first.</summary>
@@ -245,19 +245,19 @@ internal sealed class NodeHost : IAsyncDisposable
 
     private void Start()
     {
-        Configuration founders = InitialCluster.Create(_settings.InitialMembers.Select(founder => (founder.Name, founder.PeerAddress)));
-        StartupLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen,
+        Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(initialMember => (initialMember.Name, initialMember.PeerAddress)));
+        NodeLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen,
             _settings.Discover is { } target ? $"other nodes at {target}"
                 : !_settings.Join.IsEmpty ? $"joining at {string.Join(',', _settings.Join)}"
                 : $"founders {string.Join(',', founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}");
         try
         {
             _directory = DataDirectory.Open(Files, _settings.DataPath);
-            NodeIdentity? identity = CheckedIdentity(_directory, founders);
+            NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
-            Admission admission = new(_settings, _directory, identity, founders, _network, _log, Run, Fail);
-            Volatile.Write(ref _admission, admission);
-            _listener = new PeerListener(_settings.PeerListen, admission.Reception, _network.Limits, _network.Sockets, _network.Log, Fail);
+            Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, _network, _log, Run, Fail);
+            Volatile.Write(ref _bootstrapper, bootstrapper);
+            _listener = new PeerListener(_settings.PeerListen, bootstrapper.Acceptor, _network.Limits, _network.Sockets, _network.Log, Fail);
             PeerAddress = _listener.Address;
             if (isFormed)
             {
@@ -268,9 +268,9 @@ internal sealed class NodeHost : IAsyncDisposable
                 }
             }
 
-            // Listen before asking to join: the cluster checks first whether this node answers.
+            // Listen before asking to join: the cluster checks first whether this node responds.
             _listener.Start();
-            admission.Begin();
+            bootstrapper.Begin();
         }
         catch
         {
@@ -280,7 +280,7 @@ internal sealed class NodeHost : IAsyncDisposable
     }
 
     /// <summary>The identity stored in the directory, after checking it against the settings.</summary>
-    private NodeIdentity? CheckedIdentity(DataDirectory directory, Configuration founders)
+    private NodeIdentity? CheckedIdentity(DataDirectory directory, Configuration initialMembers)
     {
         NodeIdentity? identity = directory.Identity;
         if (identity is null)
@@ -296,9 +296,9 @@ internal sealed class NodeHost : IAsyncDisposable
         }
 
         if (_settings.AreInitialMembersGiven && identity.State == BootstrapPhase.Formed
-            && InitialCluster.DescribeDifference(identity.InitialMembers, founders, "the data directory", "--cluster") is { } difference)
+            && InitialCluster.DescribeDifference(identity.InitialMembers, initialMembers, "the data directory", "--cluster") is { } difference)
         {
-            StartupLog.ListDiffers(_log, difference);
+            NodeLog.ListDiffers(_log, difference);
         }
 
         return identity;
@@ -306,7 +306,7 @@ internal sealed class NodeHost : IAsyncDisposable
 
     private void Run(NodeIdentity identity)
     {
-        lock (_assembly)
+        lock (_lifecycle)
         {
             if (Volatile.Read(ref _stopping) is not null)
             {
@@ -316,7 +316,7 @@ internal sealed class NodeHost : IAsyncDisposable
             RunningNode running;
             try
             {
-                running = RunningNode.Start(_settings, Files, _directory!, identity, _admission!.FindMoved,
+                running = RunningNode.Start(_settings, Files, _directory!, identity, _bootstrapper!.FindMoved,
                     new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer), _progress, Fail, Removed);
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
@@ -325,7 +325,7 @@ internal sealed class NodeHost : IAsyncDisposable
             }
 
             Volatile.Write(ref _running, running);
-            _admission.Enter(running.Transport);
+            _bootstrapper.Enter(running.Transport);
             _started.SetResult(running.Replica);
         }
     }
@@ -334,7 +334,7 @@ internal sealed class NodeHost : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _isRemoved, 1) == 0)
         {
-            StartupLog.RemovedFromCluster(_log, source);
+            NodeLog.RemovedFromCluster(_log, source);
             BeginShutdown();
         }
     }
@@ -355,7 +355,7 @@ internal sealed class NodeHost : IAsyncDisposable
             Running?.Halt(failure);
 
             // A stack trace helps only with our own bugs. Elsewhere it would bury the line that says what to do.
-            StartupLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
+            NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
         }
         catch (OutOfMemoryException)
         {
@@ -375,11 +375,11 @@ internal sealed class NodeHost : IAsyncDisposable
         long started = Stopwatch.GetTimestamp();
         if (Running is not null)
         {
-            StartupLog.Stopping(_log, (long)limit.TotalMilliseconds);
+            NodeLog.Stopping(_log, (long)limit.TotalMilliseconds);
         }
 
-        Volatile.Read(ref _admission)?.Dispose();
-        lock (_assembly)
+        Volatile.Read(ref _bootstrapper)?.Dispose();
+        lock (_lifecycle)
         {
             try
             {
@@ -397,14 +397,14 @@ internal sealed class NodeHost : IAsyncDisposable
 
         if (Running is not null)
         {
-            StartupLog.Stopped(_log, (long)Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+            NodeLog.Stopped(_log, (long)Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         }
     }
 
     /// <summary>Closes everything in reverse order; the directory's lock goes last.</summary>
     private void Close()
     {
-        _admission?.Dispose();
+        _bootstrapper?.Dispose();
         _listener?.Dispose();
         Running?.Dispose();
         Faults?.Dispose();

@@ -10,19 +10,19 @@ internal sealed class QuotaAlarm(ILogger log, long ownBytes)
 
     private bool _isOn;
 
-    /// <summary>Compares the state with the last one.</summary>
-    public void Look(KvView view)
+    /// <summary>Logs if the store has crossed a threshold since the last call.</summary>
+    public void Check(KvView view)
     {
         QuotaUse use = QuotaUse.Of(view, ownBytes);
         if (!_isOn && use.IsNearlyFull)
         {
             _isOn = true;
-            StartupLog.QuotaNearlyReached(log, use.UsedBytes, use.LimitBytes, view.AppliedIndex);
+            NodeLog.QuotaNearlyReached(log, use.UsedBytes, use.LimitBytes, view.AppliedIndex);
         }
         else if (_isOn && use.Percent < QuietPercent)
         {
             _isOn = false;
-            StartupLog.QuotaHasRoom(log, use.UsedBytes, use.LimitBytes, view.AppliedIndex);
+            NodeLog.QuotaRecovered(log, use.UsedBytes, use.LimitBytes, view.AppliedIndex);
         }
     }
 }

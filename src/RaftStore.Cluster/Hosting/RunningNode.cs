@@ -17,7 +17,7 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>A node of a formed cluster, with everything that runs for it: log, pump, connections to its peers.</summary>
+/// <summary>A node of a formed cluster, with everything that runs for it: log, event loop, connections to its peers.</summary>
 internal sealed class RunningNode : IDisposable
 {
     /// <summary>ETIMEDOUT.</summary>
@@ -25,9 +25,9 @@ internal sealed class RunningNode : IDisposable
 
     private readonly NodeRuntime _runtime;
     private readonly WriteAheadLog _log;
-    private readonly StatusLogger _watch;
+    private readonly StatusLogger _statusLogger;
     private readonly MemoryMonitor _memory;
-    private readonly AddressPublisher _own;
+    private readonly AddressPublisher _addresses;
     private readonly FaultInjector? _faults;
     private readonly string _directory;
 
@@ -39,9 +39,9 @@ internal sealed class RunningNode : IDisposable
         Transport = transport;
         _runtime = runtime;
         _log = log;
-        _watch = new StatusLogger(replica, transport.NameOf, settings, dependencies.Log, onRemoved);
+        _statusLogger = new StatusLogger(replica, transport.NameOf, settings, dependencies.Log, onRemoved);
         _memory = new MemoryMonitor(replica, dependencies.Budget, dependencies.Tuning, dependencies.Log);
-        _own = new AddressPublisher(replica, dependencies.Clock, transport.Self, dependencies.Log);
+        _addresses = new AddressPublisher(replica, dependencies.Clock, transport.Self, dependencies.Log);
         _faults = dependencies.Faults;
         _directory = settings.DataPath;
     }
@@ -49,27 +49,25 @@ internal sealed class RunningNode : IDisposable
     /// <summary>The node's identity.</summary>
     public NodeIdentity Identity { get; }
 
-    /// <summary>The node itself.</summary>
+    /// <summary>The node's replica.</summary>
     public Replica Replica { get; }
 
     /// <summary>The connections to its peers.</summary>
     public PeerTransport Transport { get; }
 
     /// <summary>Recovers the node from disk and starts its threads.</summary>
-    /// <param name="settings">The server's settings.</param>
-    /// <param name="files">The disk.</param>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
     /// <param name="findMoved">Further addresses to try for the node of that name; called before every attempt to connect.</param>
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
     /// <param name="onFatal">Called once if the node fails.</param>
-    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of the news; may be called several times.</param>
+    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of that information; may be called several times.</param>
     /// <exception cref="DataDirectoryException">Something in the directory is damaged.</exception>
     public static RunningNode Start(
         ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,
             NodeDependencies dependencies,
-        StartProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
+        StartupProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
     {
         Stopwatch watch = Stopwatch.StartNew();
         (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
@@ -91,8 +89,8 @@ internal sealed class RunningNode : IDisposable
             runtime.Start();
             transport.Start(new PeerEvents(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved),
                 replica.Status.Configuration);
-            running._own.Start();
-            StartupLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
+            running._addresses.Start();
+            NodeLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
             return running;
         }
         catch
@@ -123,8 +121,8 @@ internal sealed class RunningNode : IDisposable
     /// <summary>Closes the connections and the log. Call <see cref="Stop"/> first.</summary>
     public void Dispose()
     {
-        _own.Dispose();
-        _watch.Dispose();
+        _addresses.Dispose();
+        _statusLogger.Dispose();
         _memory.Dispose();
         _faults?.Dispose();
         Transport.Dispose();
@@ -137,8 +135,8 @@ internal sealed class RunningNode : IDisposable
     private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
     [
         .. settings.InitialMembers
-            .Where(founder => string.Equals(founder.Name, member.Name, StringComparison.Ordinal))
-            .Select(founder => founder.PeerAddress)
+            .Where(initialMember => string.Equals(initialMember.Name, member.Name, StringComparison.Ordinal))
+            .Select(initialMember => initialMember.PeerAddress)
             .Prepend(member.PeerAddress)
             .Concat(findMoved(member.Name))
             .Distinct(StringComparer.OrdinalIgnoreCase),
@@ -174,11 +172,11 @@ internal sealed class RunningNode : IDisposable
         RecoveredLog found = recovered.Found;
         long lastIndex = LastIndexOf(found);
         long snapshotIndex = recovered.Start.Snapshots.Latest?.Metadata.LastIncluded.Index ?? 0;
-        StartupLog.Recovered(log, identity.Cluster, identity.Name, identity.Node, snapshotIndex, lastIndex, recovered.Start.Initial.Applied.Index,
+        NodeLog.Recovered(log, identity.Cluster, identity.Name, identity.Node, snapshotIndex, lastIndex, recovered.Start.Initial.Applied.Index,
             found.HardState.Term, elapsedMs);
         if (found.TornBytes > 0)
         {
-            StartupLog.TornTail(log, found.TornBytes, lastIndex, found.HardState.Term);
+            NodeLog.TornTail(log, found.TornBytes, lastIndex, found.HardState.Term);
         }
     }
 
@@ -189,10 +187,8 @@ internal sealed class RunningNode : IDisposable
 
 /// <summary>What a running node needs from its host.</summary>
 /// <param name="Network">What its peer connections share.</param>
-/// <param name="Clock">Its clock.</param>
 /// <param name="Faults">The fault injector, or null if it is off.</param>
 /// <param name="Log">The node's own log.</param>
-/// <param name="Budget">Its memory.</param>
 internal sealed record NodeDependencies(
     PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget, IProcessTuning? Tuning,
     INodeObserver? Observer);

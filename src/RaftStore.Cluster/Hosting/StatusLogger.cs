@@ -8,7 +8,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs changes of the node's status. It polls ten times a second, so that the pump never waits for a log line. A role held for less than
+/// <summary>Logs changes of the node's status. It polls ten times a second, so that the event loop never waits for a log line. A role held for less than
 /// that may go unlogged, but its term is always logged.</summary>
 internal sealed class StatusLogger : IDisposable
 {
@@ -21,17 +21,14 @@ internal sealed class StatusLogger : IDisposable
     private readonly Action<string> _onRemoved;
     private readonly Lock _gate = new();
     private readonly Timer _timer;
-    private readonly LeaderChangeFilter _leaderNews;
+    private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
     private NodeStatus _seen;
     private RulesVersion _rules;
 
     /// <summary>Starts polling.</summary>
-    /// <param name="replica">The node to watch.</param>
     /// <param name="nameOf">The node's name as its connections know it, or null. A new leader may not be in this node's configuration yet.</param>
-    /// <param name="settings">The server's settings.</param>
-    /// <param name="log">Where to log.</param>
-    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of the news.</param>
+    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of that information.</param>
     public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
     {
         _replica = replica;
@@ -42,10 +39,10 @@ internal sealed class StatusLogger : IDisposable
         _quota = new QuotaAlarm(log, settings.QuotaBytes);
         _seen = replica.Status;
         _rules = replica.View?.Rules ?? RulesVersion.V1;
-        _leaderNews = new LeaderChangeFilter(_seen.Leader, _seen.Term);
+        _leaderChanges = new LeaderChangeFilter(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)
         {
-            StartupLog.StillDiverged(log, divergence.Index, divergence.OwnHash, divergence.OtherHash, _seen.Term, _seen.AppliedIndex);
+            NodeLog.StillDiverged(log, divergence.Index, divergence.OwnHash, divergence.OtherHash, _seen.Term, _seen.AppliedIndex);
         }
 
         if (_seen.IsRemoved)
@@ -53,13 +50,13 @@ internal sealed class StatusLogger : IDisposable
             onRemoved("according to its snapshot");
         }
 
-        _timer = new Timer(_ => Look(), state: null, IntervalMs, IntervalMs);
+        _timer = new Timer(_ => Check(), state: null, IntervalMs, IntervalMs);
     }
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    private void Look()
+    private void Check()
     {
         lock (_gate)
         {
@@ -73,11 +70,11 @@ internal sealed class StatusLogger : IDisposable
             NoteLeader(_seen);
             if (_replica.View is { } view)
             {
-                _quota.Look(view);
+                _quota.Check(view);
                 if (view.Rules > _rules)
                 {
                     _rules = view.Rules;
-                    StartupLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
+                    NodeLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
                 }
             }
         }
@@ -87,33 +84,33 @@ internal sealed class StatusLogger : IDisposable
     {
         if (before.Role == RaftRole.Leader && now.Role != RaftRole.Leader)
         {
-            StartupLog.SteppedDown(_log, TextOf(now.StepDownReason), now.Term, now.AppliedIndex);
+            NodeLog.SteppedDown(_log, TextOf(now.StepDownReason), now.Term, now.AppliedIndex);
         }
 
         if (now.Role != before.Role || (now.Role != RaftRole.Follower && now.Term != before.Term))
         {
-            StartupLog.RoleChanged(_log, now.Role, now.Term, now.CommitIndex, now.DurableIndex);
+            NodeLog.RoleChanged(_log, now.Role, now.Term, now.CommitIndex, now.DurableIndex);
         }
 
         NoteState(before, now);
         if (now.SnapshotIndex != before.SnapshotIndex)
         {
-            StartupLog.SnapshotChanged(_log, now.SnapshotIndex, now.Term, now.AppliedIndex);
+            NodeLog.SnapshotChanged(_log, now.SnapshotIndex, now.Term, now.AppliedIndex);
         }
 
         if (now.RefusedSnapshot is { } refused && !ReferenceEquals(refused, before.RefusedSnapshot))
         {
-            StartupLog.SnapshotRefused(_log, refused.LastIncluded, refused.Sender, refused.Reason, now.Term, now.AppliedIndex);
+            NodeLog.SnapshotRefused(_log, refused.LastIncluded, refused.Sender, refused.Reason, now.Term, now.AppliedIndex);
         }
 
         if (now.DamagedSnapshot is { } damaged && !ReferenceEquals(damaged, before.DamagedSnapshot))
         {
-            StartupLog.SnapshotDamaged(_log, damaged.LastIncluded, damaged.Reason, now.Term, now.AppliedIndex);
+            NodeLog.SnapshotDamaged(_log, damaged.LastIncluded, damaged.Reason, now.Term, now.AppliedIndex);
         }
 
         if (now.DamagedLog is { } log && !ReferenceEquals(log, before.DamagedLog))
         {
-            StartupLog.LogDamaged(_log, log.BeforeIndex, log.Reason, now.Term, now.AppliedIndex);
+            NodeLog.LogDamaged(_log, log.BeforeIndex, log.Reason, now.Term, now.AppliedIndex);
         }
 
         if (now.HasLogSpace != before.HasLogSpace)
@@ -143,36 +140,36 @@ internal sealed class StatusLogger : IDisposable
     {
         if (now.Divergence is { } divergence && before.Divergence is null)
         {
-            StartupLog.Diverged(_log, divergence.Index, divergence.OwnHash, divergence.OtherHash, now.Term, now.AppliedIndex);
+            NodeLog.Diverged(_log, divergence.Index, divergence.OwnHash, divergence.OtherHash, now.Term, now.AppliedIndex);
         }
         else if (now.Divergence is null && before.Divergence is not null)
         {
-            StartupLog.Repaired(_log, now.Term, now.AppliedIndex, now.Repair.Index);
+            NodeLog.Repaired(_log, now.Term, now.AppliedIndex, now.Repair.Index);
         }
         else if (now.Repair.Stage != before.Repair.Stage)
         {
-            StartupLog.Repairing(_log, now.Repair.Stage, now.Repair.Index, now.Repair.ReceivedBytes, now.Repair.LengthBytes, now.Term, now.AppliedIndex);
+            NodeLog.Repairing(_log, now.Repair.Stage, now.Repair.Index, now.Repair.ReceivedBytes, now.Repair.LengthBytes, now.Term, now.AppliedIndex);
         }
     }
 
     private void NoteLeader(NodeStatus now)
     {
-        LeaderChange change = _leaderNews.Look(now.Leader, now.Term, Environment.TickCount64);
+        LeaderChange change = _leaderChanges.Check(now.Leader, now.Term, Environment.TickCount64);
         if (change == LeaderChange.Lost)
         {
-            StartupLog.LeaderLost(_log, now.Term, now.AppliedIndex);
+            NodeLog.LeaderLost(_log, now.Term, now.AppliedIndex);
         }
         else if (change == LeaderChange.Found)
         {
             string name = now.Configuration.Find(now.Leader)?.Name ?? _nameOf(now.Leader) ?? now.Leader.ToString();
-            StartupLog.LeaderChanged(_log, name, now.Term, now.AppliedIndex);
+            NodeLog.LeaderChanged(_log, name, now.Term, now.AppliedIndex);
         }
     }
 
     private void NoteMembers(NodeStatus now)
     {
         Configuration members = now.AppliedConfiguration;
-        StartupLog.MembersChanged(
+        NodeLog.MembersChanged(
             _log,
             string.Join(", ", members.Voters.Select(member => member.Name)),
             members.Learners.IsEmpty ? "none" : string.Join(", ", members.Learners.Select(member => member.Name)),
@@ -189,15 +186,15 @@ internal sealed class StatusLogger : IDisposable
     {
         if (now.HasLogSpace)
         {
-            StartupLog.LogSpaceBack(_log, now.DurableIndex, now.Term);
+            NodeLog.LogSpaceRecovered(_log, now.DurableIndex, now.Term);
         }
         else if (now.DiskShortage is { } shortage)
         {
-            StartupLog.SnapshotSpaceGone(_log, _directory, shortage.FreeBytes >> 20, shortage.NeededBytes >> 20, now.DurableIndex, now.Term);
+            NodeLog.SnapshotSpaceExhausted(_log, _directory, shortage.FreeBytes >> 20, shortage.NeededBytes >> 20, now.DurableIndex, now.Term);
         }
         else
         {
-            StartupLog.LogSpaceGone(_log, _directory, now.DurableIndex, now.Term);
+            NodeLog.LogSpaceExhausted(_log, _directory, now.DurableIndex, now.Term);
         }
     }
 }

@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>Limits how often a log line is written, so that strangers cannot fill the disk.</summary>
+/// <summary>Limits how often a log line is written, so that an attacker cannot fill the disk.</summary>
 internal sealed class LogThrottle(int intervalMs)
 {
     private readonly Lock _gate = new();

@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>An owner of permits that depends on a client to give them back.</summary>
+/// <summary>An owner of permits that can release them only when its client reads.</summary>
 internal interface IEvictable
 {
     /// <summary>How many bytes its client has taken so far.</summary>
@@ -10,7 +10,7 @@ internal interface IEvictable
     void Evict();
 }
 
-/// <summary>One share of the <see cref="MemoryBudget"/>. Whoever is about to hold memory for a client takes a permit first. Any thread.</summary>
+/// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
 /// <remarks>An owner, such as a connection, gets a further permit only while it holds less than is free: the dynamic threshold of Choudhury and Hahne (1998).
 /// Permits of more than a quarter of the share come on top of it, for one owner at a time. An owner that makes no progress while others wait is evicted.
 /// </remarks>
@@ -64,7 +64,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         }
     }
 
-    /// <summary>Waits for a permit. Those who wait get theirs in order, as far as they fit.</summary>
+    /// <summary>Waits for a permit. Waiters are served in order, as far as they fit.</summary>
     /// <returns>Null if the time is up, or if it can never fit.</returns>
     public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -143,13 +143,13 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         }
     }
 
-    /// <summary>The right to hold some memory, until it is disposed.</summary>
+    /// <summary>Reserved memory. Disposing of the permit releases it.</summary>
     internal sealed class Permit(MemoryLimiter limiter, object owner, long bytes, bool isLarge) : IDisposable
     {
         /// <summary>Its size in bytes.</summary>
         public long Bytes { get; private set; } = bytes;
 
-        /// <summary>Gives back all but this many bytes.</summary>
+        /// <summary>Releases all but this many bytes.</summary>
         public void ShrinkTo(long keptBytes)
         {
             lock (limiter._gate)

@@ -29,7 +29,7 @@ internal static class CertificateChecks
     public static bool Names(this X509Certificate2 certificate, string host) =>
         Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
 
-    /// <summary>Why other nodes would refuse these credentials, each as what follows "it". Dates are checked elsewhere.</summary>
+    /// <summary>Why other nodes would refuse these credentials, each as the rest of a sentence that begins with "it". Dates are checked elsewhere.</summary>
     public static IEnumerable<string> ForPeers(TlsCredentials credentials, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
@@ -67,7 +67,7 @@ internal static class CertificateChecks
         }.OfType<string>();
     }
 
-    /// <summary>What is wrong with the chain of a node's certificate, as what follows "it"; null if nothing is.</summary>
+    /// <summary>What is wrong with the chain of a node's certificate, as the rest of a sentence that begins with "it"; null if nothing is.</summary>
     public static string? DescribePeerFaults(X509ChainStatusFlags faults) => faults switch
     {
         X509ChainStatusFlags.NoError => null,

@@ -4,9 +4,9 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>A certificate with its key and chain, and the authorities whose certificates are accepted from the other side.</summary>
+/// <summary>A certificate with its key and chain, and the CAs whose certificates are accepted from the other side.</summary>
 /// <param name="Certificate">What this side presents.</param>
-/// <param name="Authorities">Whom it trusts; null if it does not ask for certificates.</param>
+/// <param name="Authorities">The trusted CAs; null if it does not ask for certificates.</param>
 internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X509Certificate2Collection? Authorities)
 {
     /// <summary>When the certificate stops being valid.</summary>
@@ -33,6 +33,6 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
         return new TlsCredentials(SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true), trusted);
     }
 
-    /// <summary>Accepts only certificates that one of the authorities has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
+    /// <summary>Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
     public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
 }

@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Tls;
 internal sealed class TlsFiles : IDisposable
 {
     /// <summary>How often the files are read. They are a few kilobytes, and time stamps cannot be trusted where files are links.</summary>
-    private static readonly TimeSpan LookPeriod = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>From this time before a certificate expires, the log says so once a day.</summary>
     private static readonly TimeSpan Notice = TimeSpan.FromDays(30);
@@ -23,10 +23,8 @@ internal sealed class TlsFiles : IDisposable
     private TlsCredentials _current;
 
     /// <summary>Reads the files.</summary>
-    /// <param name="paths">The files.</param>
-    /// <param name="purpose">Who is served with them, for messages.</param>
+    /// <param name="purpose">What the certificates are for, "clients" or "nodes", for messages.</param>
     /// <param name="findFaults">Given new credentials and those in use, says why the other side would refuse the new ones.</param>
-    /// <param name="log">Where to log.</param>
     /// <exception cref="SettingsException">A file cannot be read, or does not hold what it should.</exception>
     public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, ILogger log)
     {
@@ -51,28 +49,28 @@ internal sealed class TlsFiles : IDisposable
             SecurityLog.CertificateFaulty(_log, Purpose, _paths.Certificate, fault);
         }
 
-        _timer = new Timer(_ => Look(), state: null, LookPeriod, LookPeriod);
+        _timer = new Timer(_ => Reload(), state: null, ReloadInterval, ReloadInterval);
     }
 
-    /// <summary>Who is served with them.</summary>
+    /// <summary>What the certificates are for, "clients" or "nodes".</summary>
     public string Purpose { get; }
 
     /// <summary>The certificates in use. Ask again for every connection.</summary>
     public TlsCredentials Current => Volatile.Read(ref _current);
 
-    /// <summary>Ends the connections of an authority that was removed.</summary>
-    public AuthorityTrust Trust { get; } = new(grace: 2 * LookPeriod);
+    /// <summary>Ends the connections of a CA that was removed.</summary>
+    public CaTrust Trust { get; } = new(grace: 2 * ReloadInterval);
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Takes up changed files.</summary>
-    internal void Look()
+    /// <summary>Reloads the files if they have changed.</summary>
+    internal void Reload()
     {
         using Lock.Scope scope = _looking.EnterScope();
         try
         {
-            WarnBeforeTheEnd();
+            WarnBeforeExpiry();
             (string, string, string?) now = ReadText();
             if (now == _seen && DateTime.UtcNow < _retryAt)
             {
@@ -83,7 +81,7 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
 
-            // A fault that both have may be none here, such as a host name that no client uses.
+            // A fault that the old certificate has too may be harmless, such as a host name that no client uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");
@@ -114,7 +112,7 @@ internal sealed class TlsFiles : IDisposable
         }
     }
 
-    private void WarnBeforeTheEnd()
+    private void WarnBeforeExpiry()
     {
         DateTime now = DateTime.UtcNow;
         if (Current.NotAfter - now < Notice && now - _warned > TimeSpan.FromDays(1))

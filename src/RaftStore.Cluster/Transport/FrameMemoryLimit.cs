@@ -13,10 +13,10 @@ internal sealed class FrameMemoryLimit(long maxBytes)
             return true;
         }
 
-        GiveBack(bytes);
+        Release(bytes);
         return false;
     }
 
     /// <summary>Returns reserved bytes.</summary>
-    public void GiveBack(long bytes) => Interlocked.Add(ref _takenBytes, -bytes);
+    public void Release(long bytes) => Interlocked.Add(ref _takenBytes, -bytes);
 }

@@ -3,7 +3,7 @@ using RaftStore.Node;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Splits the bytes of one connection into frames. The receiver may keep a frame's memory, so a chunk that frames were cut from is never
-/// reused; a new one replaces it. One thread.</summary>
+/// reused; a new one replaces it. Not thread-safe.</summary>
 /// <remarks>Four zero bytes in place of a frame are a keep-alive. Memory grows with the bytes that have arrived, not with the announced length:
 /// announcing a long frame costs a sender only four bytes.</remarks>
 internal sealed class FrameSplitter : IDisposable
@@ -18,12 +18,12 @@ internal sealed class FrameSplitter : IDisposable
     /// full, and the bytes are copied.</summary>
     public const int MaxFirstBytes = 272 << 10;
 
-    /// <summary>With less room than this the chunk is replaced, because each receive costs a system call.</summary>
-    private const int MinRoomBytes = 8 << 10;
+    /// <summary>With less space than this the chunk is replaced, because each receive costs a system call.</summary>
+    private const int MinFreeBytes = 8 << 10;
 
     private readonly Func<ReadOnlyMemory<byte>, string?> _deliver;
     private readonly int _maxLengthBytes;
-    private readonly FrameMemoryLimit? _room;
+    private readonly FrameMemoryLimit? _memory;
     private byte[] _chunk = GC.AllocateUninitializedArray<byte>(ChunkBytes);
     private int _start;
     private int _end;
@@ -35,12 +35,12 @@ internal sealed class FrameSplitter : IDisposable
     /// <summary>Passes every complete frame to <paramref name="deliver"/>, which returns what is wrong with it, or null.</summary>
     /// <param name="deliver">Receives a frame.</param>
     /// <param name="maxLengthBytes">The longest frame accepted.</param>
-    /// <param name="room">A limit for long frames, shared with other connections; null for no such limit.</param>
-    public FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver, int maxLengthBytes = PeerFrames.MaxLengthBytes, FrameMemoryLimit? room = null)
+    /// <param name="memory">A limit for long frames, shared with other connections; null for no such limit.</param>
+    public FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver, int maxLengthBytes = PeerFrames.MaxLengthBytes, FrameMemoryLimit? memory = null)
     {
         _deliver = deliver;
         _maxLengthBytes = maxLengthBytes;
-        _room = room;
+        _memory = memory;
     }
 
     /// <summary>The bytes of a keep-alive.</summary>
@@ -54,7 +54,7 @@ internal sealed class FrameSplitter : IDisposable
             return _own.AsSpan(_ownFilled);
         }
 
-        if (_chunk.Length - _end < MinRoomBytes)
+        if (_chunk.Length - _end < MinFreeBytes)
         {
             byte[] next = GC.AllocateUninitializedArray<byte>(ChunkBytes);
             _chunk.AsSpan(_start, _end - _start).CopyTo(next);
@@ -89,17 +89,17 @@ internal sealed class FrameSplitter : IDisposable
 
         byte[] frame = _own;
         _own = null;
-        GiveBack();
+        Release();
         return _deliver(frame);
     }
 
     /// <summary>Frees the memory of an unfinished frame when the connection ends.</summary>
-    public void Dispose() => GiveBack();
+    public void Dispose() => Release();
 
     private string? Grow(byte[] full)
     {
         int more = Math.Min(full.Length, _ownLength - full.Length);
-        if (_room?.TryTake(more) == false)
+        if (_memory?.TryTake(more) == false)
         {
             return "nodes that are not members here are sending too many long frames";
         }
@@ -110,9 +110,9 @@ internal sealed class FrameSplitter : IDisposable
         return null;
     }
 
-    private void GiveBack()
+    private void Release()
     {
-        _room?.GiveBack(_taken);
+        _memory?.Release(_taken);
         _taken = 0;
     }
 

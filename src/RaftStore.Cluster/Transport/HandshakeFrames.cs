@@ -20,16 +20,16 @@ internal static class HandshakeFrames
     /// <summary>The header's length in bytes.</summary>
     public const int HeaderBytes = 12;
 
-    /// <summary>The longest hello or welcome, in bytes; a valid one has less than a thousand.</summary>
-    public const int MaxHelloBytes = 4 << 10;
+    /// <summary>The longest handshake request or response, in bytes; a valid one has less than a thousand.</summary>
+    public const int MaxRequestBytes = 4 << 10;
 
     private const uint Magic = 0x31505352;
 
-    /// <summary>Encodes a hello with its header.</summary>
-    public static byte[] Encode(HandshakeRequest hello) => Encode(ProtobufMessages.Encode(hello));
+    /// <summary>Encodes a handshake request with its header.</summary>
+    public static byte[] Encode(HandshakeRequest request) => Encode(ProtobufMessages.Encode(request));
 
-    /// <summary>Encodes a welcome with its header.</summary>
-    public static byte[] Encode(HandshakeResponse welcome) => Encode(ProtobufMessages.Encode(welcome));
+    /// <summary>Encodes a handshake response with its header.</summary>
+    public static byte[] Encode(HandshakeResponse response) => Encode(ProtobufMessages.Encode(response));
 
     /// <summary>Puts the header in front of a message.</summary>
     public static byte[] Encode(ReadOnlySpan<byte> message)
@@ -43,9 +43,8 @@ internal static class HandshakeFrames
     }
 
     /// <summary>Reads one message.</summary>
-    /// <param name="socket">The connection.</param>
     /// <param name="maxLength">The longest message accepted, in bytes.</param>
-    /// <param name="timeoutMs">Time limit for the whole message; bytes that trickle in do not extend it.</param>
+    /// <param name="timeoutMs">Timeout for the whole message; bytes that trickle in do not extend it.</param>
     /// <returns>Null if the other side closed before the first byte.</returns>
     /// <exception cref="HandshakeException">The bytes are not a message, or did not arrive in time.</exception>
     /// <exception cref="System.Net.Sockets.SocketException">The connection broke.</exception>
@@ -60,9 +59,9 @@ internal static class HandshakeFrames
 
         if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Magic)
         {
-            if (HttpRequests.IsStartOfOne(header))
+            if (MisdirectedHttp.IsRequestStart(header))
             {
-                HttpRequests.Refuse(socket, deadlineMs);
+                MisdirectedHttp.Refuse(socket, deadlineMs);
                 throw new HandshakeException("an HTTP client used the port for peers");
             }
 
@@ -82,14 +81,14 @@ internal static class HandshakeFrames
             : throw new HandshakeException("a message's checksum does not match");
     }
 
-    /// <summary>Reads a hello.</summary>
-    /// <exception cref="HandshakeException">The message is not a hello.</exception>
-    public static HandshakeRequest? ReadHello(PeerSocket socket, int timeoutMs) =>
-        Read(socket, MaxHelloBytes, timeoutMs) is { } bytes ? Parse<HandshakeRequest>(bytes) : null;
+    /// <summary>Reads a handshake request.</summary>
+    /// <exception cref="HandshakeException">The message is not a handshake request.</exception>
+    public static HandshakeRequest? ReadRequest(PeerSocket socket, int timeoutMs) =>
+        Read(socket, MaxRequestBytes, timeoutMs) is { } bytes ? Parse<HandshakeRequest>(bytes) : null;
 
-    /// <summary>Reads the answer to a hello.</summary>
-    /// <exception cref="HandshakeException">The message is not an answer, or the other side closed without one.</exception>
-    public static HandshakeResponse ReadWelcome(PeerSocket socket, int timeoutMs, int maxLength = MaxHelloBytes) =>
+    /// <summary>Reads a handshake response.</summary>
+    /// <exception cref="HandshakeException">The message is not a response, or the other side closed without one.</exception>
+    public static HandshakeResponse ReadResponse(PeerSocket socket, int timeoutMs, int maxLength = MaxRequestBytes) =>
         Read(socket, maxLength, timeoutMs) is { } bytes
             ? Parse<HandshakeResponse>(bytes)
             : throw new HandshakeException("the connection was closed without an answer");

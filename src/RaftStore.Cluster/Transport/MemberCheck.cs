@@ -10,25 +10,25 @@ namespace RaftStore.Cluster.Transport;
 /// So it also asks the members that it knows for their lists. Any thread may use it; it blocks.</summary>
 internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
-    /// <summary>Room for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
-    public const int MaxAnswerBytes = 4 << 20;
+    /// <summary>Space for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
+    public const int MaxResponseBytes = 4 << 20;
 
     private readonly Lock _asking = new();
     private volatile Configuration[] _heard = [];
     private long _nextRoundMs;
 
-    /// <summary>The sender of a hello as this node's own lists have it; null if they have no member with that id and name.</summary>
-    public Member? FindKnown(HandshakeRequest hello) => Find(hello, transport.Members) ?? Find(hello, transport.Newest);
+    /// <summary>The sender of a handshake request as this node's own lists have it; null if they have no member with that id and name.</summary>
+    public Member? FindKnown(HandshakeRequest request) => Find(request, transport.Members) ?? Find(request, transport.Newest);
 
-    /// <summary>Whether a sender that this node does not know may speak as a member. Without TLS it may, because it could as well use a known name.</summary>
-    public bool Admits(PeerSocket socket, HandshakeRequest hello)
+    /// <summary>Whether a sender that this node does not know is accepted as a member. Without TLS it may, because it could as well use a known name.</summary>
+    public bool Admits(PeerSocket socket, HandshakeRequest request)
     {
         if (sockets.Credentials is null || sockets.TrustedNames.Any(socket.HasName))
         {
             return true;
         }
 
-        // One round serves all that wait, so strangers can neither multiply the questions nor keep a member out.
+        // One round serves all waiting connections, so unknown nodes can neither multiply the probes nor keep a member out.
         if (_asking.TryEnter(limits.ConnectTimeoutMs))
         {
             try
@@ -42,12 +42,12 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
         }
 
         Configuration[] lists = _heard;
-        return !lists.Any(list => list.WasRemoved(new NodeId(hello.SenderId)))
-            && lists.Any(list => Find(hello, list) is { } member && socket.IsOf(member.Name, member.PeerAddress));
+        return !lists.Any(list => list.WasRemoved(new NodeId(request.SenderId)))
+            && lists.Any(list => Find(request, list) is { } member && socket.IsOf(member.Name, member.PeerAddress));
     }
 
-    private static Member? Find(HandshakeRequest hello, Configuration list) =>
-        list.Find(new NodeId(hello.SenderId)) is { } member && member.Name == hello.SenderName ? member : null;
+    private static Member? Find(HandshakeRequest request, Configuration list) =>
+        list.Find(new NodeId(request.SenderId)) is { } member && member.Name == request.SenderName ? member : null;
 
     private void AskAllIfDue()
     {
@@ -56,24 +56,24 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // The answers must last until a member that gave up waiting has dialled again.
+            // The responses must last until a member that gave up waiting has dialled again.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }
 
-    /// <returns>Null if that member does not answer there.</returns>
+    /// <returns>Null if that member does not respond there.</returns>
     private Configuration? Ask(Member member, string address)
     {
         PeerIdentity self = transport.Self;
-        HandshakeRequest question = HandshakeRules.CreateRequest(self, member, default) with { Channel = HandshakeChannel.Probe };
+        HandshakeRequest request = HandshakeRules.CreateRequest(self, member, default) with { Channel = HandshakeChannel.Probe };
         try
         {
             using PeerSocket socket = sockets.Connect(address, limits.ConnectTimeoutMs);
             socket.CheckIsOf(member.Name, member.PeerAddress);
-            socket.SendAll(HandshakeFrames.Encode(question), limits.ConnectTimeoutMs);
-            HandshakeResponse answer = HandshakeFrames.ReadWelcome(socket, limits.ConnectTimeoutMs, MaxAnswerBytes);
-            HandshakeRules.CheckResponse(answer, question);
-            return ConfigurationCodec.TryDecode(answer.Members);
+            socket.SendAll(HandshakeFrames.Encode(request), limits.ConnectTimeoutMs);
+            HandshakeResponse response = HandshakeFrames.ReadResponse(socket, limits.ConnectTimeoutMs, MaxResponseBytes);
+            HandshakeRules.CheckResponse(response, request);
+            return ConfigurationCodec.TryDecode(response.Members);
         }
         catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {

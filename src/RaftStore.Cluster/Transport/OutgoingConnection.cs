@@ -23,7 +23,7 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly Member _peer;
     private readonly PeerChannel _channel;
     private readonly Func<IReadOnlyList<string>> _addresses;
-    private readonly Func<NodeId, string> _standingOf;
+    private readonly Func<NodeId, string> _statusOf;
     private readonly PeerDialer _dialer;
     private readonly PeerLimits _limits;
     private readonly PeerMeter _meter;
@@ -39,20 +39,18 @@ internal sealed class OutgoingConnection : IDisposable
     private bool _mayBeOver;
 
     /// <summary>Makes the channel; does not connect yet.</summary>
-    /// <param name="self">This node.</param>
     /// <param name="peer">The member to reach.</param>
-    /// <param name="channel">The channel.</param>
     /// <param name="addresses">Addresses to try, the most likely first; at least one. Called before every attempt.</param>
-    /// <param name="standingOf">What a log line adds after a node's id.</param>
+    /// <param name="statusOf">What a log line adds after a node's id.</param>
     /// <param name="setting">What all channels of the node share.</param>
     public OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> addresses,
-        Func<NodeId, string> standingOf, OutgoingSetting setting)
+        Func<NodeId, string> statusOf, OutgoingOptions setting)
     {
-        _dialer = new PeerDialer(self, peer, channel, standingOf, setting);
+        _dialer = new PeerDialer(self, peer, channel, statusOf, setting);
         _peer = peer;
         _channel = channel;
         _addresses = addresses;
-        _standingOf = standingOf;
+        _statusOf = statusOf;
         _limits = setting.Limits;
         _meter = setting.Sockets.Meter;
         _events = setting.Events;
@@ -157,7 +155,7 @@ internal sealed class OutgoingConnection : IDisposable
                 continue;
             }
 
-            PeerLog.Connected(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), _channel, socket.Remote);
+            PeerLog.Connected(_log, _peer.Name, _peer.Id, _statusOf(_peer.Id), _channel, socket.Remote);
             _events.Connected(_peer.Id, _channel);
             long connectedMs = Environment.TickCount64;
             string why = SendUntilLost(ref socket, address);
@@ -166,7 +164,7 @@ internal sealed class OutgoingConnection : IDisposable
                 delay.Reset();
             }
 
-            // Start with the address that answered last time.
+            // Start with the address that responded last time.
             attempt--;
             GiveUp(socket, why);
             WaitToRedial(delay.Next());
@@ -192,7 +190,7 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Replaces the connection without losing a frame, so that the authority of the old certificates can be removed. New frames wait in the queue
+    /// <summary>Replaces the connection without losing a frame, so that the CA of the old certificates can be removed. New frames wait in the queue
     /// until the peer has read the old connection to its end.</summary>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Renew(ref PeerSocket socket, string address)
@@ -316,7 +314,7 @@ internal sealed class OutgoingConnection : IDisposable
         _meter.CountFramesDropped(dropped);
         if (!isStopped)
         {
-            PeerLog.Lost(_log, _peer.Name, _peer.Id, _standingOf(_peer.Id), _channel, why, dropped);
+            PeerLog.Lost(_log, _peer.Name, _peer.Id, _statusOf(_peer.Id), _channel, why, dropped);
             _events.Lost(_peer.Id, _channel);
         }
     }
@@ -346,4 +344,4 @@ internal sealed class OutgoingConnection : IDisposable
 }
 
 /// <summary>What a node's outgoing connections share.</summary>
-internal sealed record OutgoingSetting(PeerLimits Limits, PeerSockets Sockets, PeerEvents Events, Action<NodeId, string> LearnClientAddress, ILogger Log);
+internal sealed record OutgoingOptions(PeerLimits Limits, PeerSockets Sockets, PeerEvents Events, Action<NodeId, string> LearnClientAddress, ILogger Log);

@@ -17,29 +17,27 @@ internal interface IBootstrapHandler
     void Serve(PeerSocket socket, string name);
 }
 
-/// <summary>Serves connections on the peer port: shakes hands, and passes them on to the formation or the running node. Any other connection is
+/// <summary>Serves connections on the peer port: shakes hands, and passes them on to the bootstrap or the running node. Any other connection is
 /// closed and counted.</summary>
 /// <param name="self">This node, without a cluster.</param>
-/// <param name="introduce">How this node introduces itself to another one, given that node's name and peer address.</param>
-/// <param name="limits">Limits and times.</param>
+/// <param name="describe">Describes this node for a probe, given the sender's name and peer address.</param>
 /// <param name="sockets">Opens and counts connections.</param>
-/// <param name="log">Where to log.</param>
-internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> introduce, PeerLimits limits, PeerSockets sockets, ILogger log)
+internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
 {
     /// <summary>Allows one log line about refusals in this many milliseconds.</summary>
     private readonly LogThrottle _refusals = new(intervalMs: 10_000);
 
     private PeerTransport? _transport;
     private MemberCheck? _members;
-    private IBootstrapHandler? _formation;
+    private IBootstrapHandler? _bootstrap;
 
-    /// <summary>From now on that exchange serves founders. Before this call they are told to try again.</summary>
-    public void Open(IBootstrapHandler formation) => Volatile.Write(ref _formation, formation);
+    /// <summary>Passes bootstrap connections to this handler from now on. Before this call they are told to try again.</summary>
+    public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
 
-    /// <summary>From now on founders are told to try again.</summary>
-    public void CloseFormation() => Volatile.Write(ref _formation, null);
+    /// <summary>Tells initial members to try again from now on.</summary>
+    public void CloseBootstrap() => Volatile.Write(ref _bootstrap, null);
 
-    /// <summary>From now on members are served. Before this call they are told to try again.</summary>
+    /// <summary>Passes the connections of members to this transport from now on. Before this call they are told to try again.</summary>
     public void Open(PeerTransport transport)
     {
         _members = new MemberCheck(transport, sockets, limits);
@@ -48,51 +46,51 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
     /// <summary>Serves one connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
     /// <param name="socket">The connection; the caller disposes of it.</param>
-    /// <param name="helloTimeoutMs">How long to wait for the hello.</param>
+    /// <param name="requestTimeoutMs">How long to wait for the handshake request.</param>
     /// <param name="handshakeEnded">Called once it is known who the other side is.</param>
-    public void Serve(PeerSocket socket, int helloTimeoutMs, Action handshakeEnded)
+    public void Serve(PeerSocket socket, int requestTimeoutMs, Action handshakeEnded)
     {
         try
         {
-            HandshakeRequest? hello = HandshakeFrames.ReadHello(socket, helloTimeoutMs);
-            if (hello is null)
+            HandshakeRequest? request = HandshakeFrames.ReadRequest(socket, requestTimeoutMs);
+            if (request is null)
             {
                 return;
             }
 
             PeerTransport? transport = Volatile.Read(ref _transport);
-            IBootstrapHandler? formation = Volatile.Read(ref _formation);
-            HandshakeResponse welcome = Answer(socket, hello, transport, formation);
-            socket.SendAll(HandshakeFrames.Encode(welcome), limits.HandshakeTimeoutMs);
-            if (welcome.Refusal == HandshakeRefusal.Forming || hello.Channel == HandshakeChannel.Probe)
+            IBootstrapHandler? bootstrap = Volatile.Read(ref _bootstrap);
+            HandshakeResponse response = Respond(socket, request, transport, bootstrap);
+            socket.SendAll(HandshakeFrames.Encode(response), limits.HandshakeTimeoutMs);
+            if (response.Refusal == HandshakeRefusal.Forming || request.Channel == HandshakeChannel.Probe)
             {
                 return;
             }
 
-            if (welcome.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(hello.SenderId)) == true)
+            if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
                 // It is looking for the member that had this node's name or address before, and has not applied the change yet.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
 
-            if (welcome.Refusal != HandshakeRefusal.None)
+            if (response.Refusal != HandshakeRefusal.None)
             {
-                NoteRefusal(socket.Remote, $"{hello.SenderName} was refused: {welcome.Reason}");
+                NoteRefusal(socket.Remote, $"{request.SenderName} was refused: {response.Reason}");
                 return;
             }
 
             handshakeEnded();
-            if (hello.Channel == HandshakeChannel.Bootstrap)
+            if (request.Channel == HandshakeChannel.Bootstrap)
             {
-                formation!.Serve(socket, hello.SenderName);
+                bootstrap!.Serve(socket, request.SenderName);
             }
             else
             {
-                Member sender = new(new NodeId(hello.SenderId), hello.SenderName, hello.PeerAddress, hello.ClientAddress);
-                if (!transport!.Serve(socket, sender, HandshakeRules.ToChannel(hello.Channel)))
+                Member sender = new(new NodeId(request.SenderId), request.SenderName, request.PeerAddress, request.ClientAddress);
+                if (!transport!.Serve(socket, sender, HandshakeRules.ToChannel(request.Channel)))
                 {
-                    NoteRefusal(socket.Remote, $"{hello.SenderName} is not known as a member here, and too many such nodes are connected");
+                    NoteRefusal(socket.Remote, $"{request.SenderName} is not known as a member here, and too many such nodes are connected");
                 }
             }
         }
@@ -113,24 +111,24 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     }
 
     /// <exception cref="HandshakeException">The certificate is not that of the sender.</exception>
-    private HandshakeResponse Answer(PeerSocket socket, HandshakeRequest hello, PeerTransport? transport, IBootstrapHandler? formation)
+    private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)
     {
-        // A founder has no id yet. Later, another member may have its name.
-        Member? known = transport is null ? null : _members!.FindKnown(hello);
-        string? address = hello.Channel == HandshakeChannel.Bootstrap ? formation?.AddressOf(hello.SenderName) : known?.PeerAddress;
-        socket.CheckIsOf(hello.SenderName, address ?? hello.PeerAddress);
-        HandshakeResponse welcome = HandshakeRules.Respond(hello, transport?.Self ?? self, transport?.Members, canBootstrap: formation is not null);
-        if (welcome.Refusal != HandshakeRefusal.None || hello.Channel == HandshakeChannel.Bootstrap)
+        // An initial member has no id yet. Later, another member may have its name.
+        Member? known = transport is null ? null : _members!.FindKnown(request);
+        string? address = request.Channel == HandshakeChannel.Bootstrap ? bootstrap?.AddressOf(request.SenderName) : known?.PeerAddress;
+        socket.CheckIsOf(request.SenderName, address ?? request.PeerAddress);
+        HandshakeResponse response = HandshakeRules.Respond(request, transport?.Self ?? self, transport?.Members, canBootstrap: bootstrap is not null);
+        if (response.Refusal != HandshakeRefusal.None || request.Channel == HandshakeChannel.Bootstrap)
         {
-            return welcome;
+            return response;
         }
 
-        if (hello.Channel == HandshakeChannel.Probe)
+        if (request.Channel == HandshakeChannel.Probe)
         {
             byte[]? list = known is null ? null : ConfigurationCodec.Encode(transport!.Newest);
-            return ProbeResponse.Create(introduce(hello.SenderName, hello.PeerAddress), welcome.Version) with { Members = list };
+            return ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) with { Members = list };
         }
 
-        return known is not null || _members!.Admits(socket, hello) ? welcome : HandshakeRules.RefuseUnlisted(hello, self);
+        return known is not null || _members!.Admits(socket, request) ? response : HandshakeRules.RefuseUnlisted(request, self);
     }
 }

@@ -8,23 +8,23 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Opens the connections of one channel to one peer, and logs why it cannot. It blocks. One thread.</summary>
-/// <param name="standingOf">What a log line adds after a node's id.</param>
-internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> standingOf, OutgoingSetting setting)
+/// <summary>Opens the connections of one channel to one peer, and logs why it cannot. It blocks. Not thread-safe.</summary>
+/// <param name="statusOf">What a log line adds after a node's id.</param>
+internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingOptions setting)
 {
-    /// <summary>The peer may get the new authority later than this node.</summary>
+    /// <summary>The peer may get the new CA later than this node.</summary>
     private const int TrialPauseMs = 5000;
 
     private TlsCredentials? _credentials;
     private long _nextTrialMs;
-    private string? _lastTrouble;
+    private string? _lastError;
 
     /// <summary>Connects and shakes hands.</summary>
     /// <returns>Null if that failed.</returns>
     public PeerSocket? TryDial(string address)
     {
         _credentials = setting.Sockets.Credentials;
-        return TryGreet(address, HandshakeRules.CreateRequest(self, peer, channel));
+        return TryHandshake(address, HandshakeRules.CreateRequest(self, peer, channel));
     }
 
     /// <summary>True if this node's certificates have changed since it dialled, and the peer accepts the new ones.</summary>
@@ -35,30 +35,30 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             return false;
         }
 
-        using PeerSocket? trial = TryGreet(address, HandshakeRules.CreateRequest(self, peer, channel) with { Channel = HandshakeChannel.Probe });
+        using PeerSocket? trial = TryHandshake(address, HandshakeRules.CreateRequest(self, peer, channel) with { Channel = HandshakeChannel.Probe });
         _nextTrialMs = trial is null ? Environment.TickCount64 + TrialPauseMs : 0;
         return trial is not null;
     }
 
-    private PeerSocket? TryGreet(string address, HandshakeRequest hello)
+    private PeerSocket? TryHandshake(string address, HandshakeRequest request)
     {
         PeerSocket? socket = null;
         try
         {
             socket = setting.Sockets.Connect(address, setting.Limits.ConnectTimeoutMs);
             socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
-            socket.SendAll(HandshakeFrames.Encode(hello), setting.Limits.HandshakeTimeoutMs);
-            HandshakeResponse welcome = HandshakeFrames.ReadWelcome(socket, setting.Limits.HandshakeTimeoutMs,
-                hello.Channel == HandshakeChannel.Probe ? MemberCheck.MaxAnswerBytes : HandshakeFrames.MaxHelloBytes);
-            HandshakeRules.CheckResponse(welcome, hello);
-            setting.LearnClientAddress(peer.Id, welcome.ClientAddress);
-            _lastTrouble = null;
+            socket.SendAll(HandshakeFrames.Encode(request), setting.Limits.HandshakeTimeoutMs);
+            HandshakeResponse response = HandshakeFrames.ReadResponse(socket, setting.Limits.HandshakeTimeoutMs,
+                request.Channel == HandshakeChannel.Probe ? MemberCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
+            HandshakeRules.CheckResponse(response, request);
+            setting.LearnClientAddress(peer.Id, response.ClientAddress);
+            _lastError = null;
             return socket;
         }
         catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {
             socket?.Dispose();
-            RecordError(hello.Channel == HandshakeChannel.Probe ? $"{address} with the new certificates (the old connection stays)" : address, e);
+            RecordError(request.Channel == HandshakeChannel.Probe ? $"{address} with the new certificates (the old connection stays)" : address, e);
             if (e is HandshakeException { Refusal: HandshakeRefusal.Removed })
             {
                 setting.Events.Removed(e.Message);
@@ -70,20 +70,20 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
 
     private void RecordError(string address, Exception e)
     {
-        if (_lastTrouble == e.Message)
+        if (_lastError == e.Message)
         {
             return;
         }
 
         // Log this for one channel only, and not at all if the peer is still forming.
-        _lastTrouble = e.Message;
+        _lastError = e.Message;
         if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HandshakeRefusal.Forming })
         {
-            PeerLog.NotYetConnected(setting.Log, peer.Name, peer.Id, standingOf(peer.Id), channel, address, e.Message);
+            PeerLog.NotYetConnected(setting.Log, peer.Name, peer.Id, statusOf(peer.Id), channel, address, e.Message);
         }
         else
         {
-            PeerLog.DialFailed(setting.Log, peer.Name, peer.Id, standingOf(peer.Id), address, e.Message);
+            PeerLog.DialFailed(setting.Log, peer.Name, peer.Id, statusOf(peer.Id), address, e.Message);
         }
     }
 }

@@ -6,21 +6,22 @@ namespace RaftStore.Cluster.Transport;
 internal sealed record PeerLimits
 {
     /// <summary>The most connections in their handshake. One more, and the oldest is closed. This is enough for every member of a large cluster to reconnect
-    /// all channels at once, and limits what strangers can make this node hold. A member's handshake takes milliseconds, so the oldest connection is a
-    /// stranger that says nothing.</summary>
+    /// all channels at once, and limits the memory that other callers can take. A member's handshake takes milliseconds, so the oldest connection is an idle
+    /// one of a non-member.</summary>
     public const int MaxHandshakes = 32;
 
     /// <summary>The longest frame that the calling thread may send itself if nothing is queued: copying it into the kernel costs less than waking another
     /// thread (10–25 µs).</summary>
     public int MaxDirectBytes { get; init; } = 64 << 10;
 
-    /// <summary>Time from accepting a connection until its hello has arrived, TLS included, in milliseconds. A member needs three round trips.</summary>
-    public int HelloTimeoutMs { get; init; } = 2500;
+    /// <summary>Time from accepting a connection until its handshake request has arrived, TLS included, in milliseconds. A member needs three round
+    /// trips.</summary>
+    public int AcceptTimeoutMs { get; init; } = 2500;
 
-    /// <summary>Time limit for each later step of the handshake, in milliseconds.</summary>
+    /// <summary>Timeout for each later step of the handshake, in milliseconds.</summary>
     public int HandshakeTimeoutMs { get; init; } = 5000;
 
-    /// <summary>Time limit for connecting, in milliseconds.</summary>
+    /// <summary>Timeout for connecting, in milliseconds.</summary>
     public int ConnectTimeoutMs { get; init; } = 2000;
 
     /// <summary>A peer that reads nothing for this long while there is something to send counts as stalled.</summary>
@@ -30,7 +31,7 @@ internal sealed record PeerLimits
     /// silence between two followers would mean nothing.</summary>
     public int KeepAliveMs { get; init; } = 500;
 
-    /// <summary>A connection without any arriving bytes for this long is considered dead: three times the upper election timeout.</summary>
+    /// <summary>A connection without any arriving bytes for this long is considered dead: three times the maximum election timeout.</summary>
     public required int SilenceTimeoutMs { get; init; }
 
     /// <summary>The first wait before reconnecting, in milliseconds; it doubles up to <see cref="RedialMaxMs"/>.</summary>
@@ -40,16 +41,16 @@ internal sealed record PeerLimits
     public int RedialMaxMs { get; init; } = 1000;
 
     /// <summary>How long a member that has left stays connected, in milliseconds: longer than a leader keeps telling it that it was removed.</summary>
-    public int FarewellMs { get; init; } = 30_000;
+    public int LingerMs { get; init; } = 30_000;
 
     /// <summary>How often to look for members that have left, in milliseconds. One that was cut off and not told learns it from the handshake.</summary>
-    public int FarewellLookMs { get; init; } = 5000;
+    public int LingerCheckMs { get; init; } = 5000;
 
     /// <summary>Memory for long frames from nodes that are not members here, beyond the first <see cref="FrameSplitter.MaxFirstBytes"/> of each: enough for two
     /// of the longest frames, because one of these nodes may be the leader.</summary>
-    public const long MaxGuestFrameBytes = 2L * PeerFrames.MaxLengthBytes;
+    public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
-    /// <summary>The longest frame accepted on a channel. Only entries and forwarded writes need the full length. The other channels have room for the
+    /// <summary>The longest frame accepted on a channel. Only entries and forwarded writes need the full length. The other channels have space for the
     /// descriptions of as many members as a cluster can have.</summary>
     public static int MaxFrameBytes(PeerChannel channel) => channel == PeerChannel.Bulk ? PeerFrames.MaxLengthBytes : 4 << 20;
 

@@ -3,13 +3,13 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>All connections with one other node, by channel and direction. Written under the transport's lock.</summary>
-internal sealed class PeerLink(Member peer, bool isGuest, OutgoingConnection[] outgoing)
+internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection[] outgoing)
 {
-    /// <summary>The node, as described by the configuration, or by its handshake if it is a guest.</summary>
+    /// <summary>The node, as described by the configuration, or by its handshake if it is a non-member.</summary>
     public Member Peer { get; } = peer;
 
     /// <summary>True if this node does not know it as a member. It may have been added by entries that this node does not have yet.</summary>
-    public bool IsGuest { get; } = isGuest;
+    public bool IsNonMember { get; } = isNonMember;
 
     /// <summary>The connections that this node opened, by channel.</summary>
     public OutgoingConnection[] Outgoing { get; } = outgoing;

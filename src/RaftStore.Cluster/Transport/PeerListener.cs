@@ -21,7 +21,7 @@ internal sealed class PeerListener : IDisposable
     /// <summary>Those in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
     private readonly List<PeerSocket> _handshaking = [];
     private readonly Socket _socket;
-    private readonly PeerAcceptor _reception;
+    private readonly PeerAcceptor _acceptor;
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
     private readonly ILogger _log;
@@ -30,15 +30,13 @@ internal sealed class PeerListener : IDisposable
 
     /// <summary>Binds the port. Connections wait until <see cref="Start"/>.</summary>
     /// <param name="address">host:port.</param>
-    /// <param name="reception">Serves the connections.</param>
-    /// <param name="limits">Limits and times.</param>
+    /// <param name="acceptor">Serves the connections.</param>
     /// <param name="sockets">Encrypts connections.</param>
-    /// <param name="log">Where to log.</param>
     /// <param name="onFatal">Called from any thread if the node has failed.</param>
     /// <exception cref="IOException">The address cannot be bound.</exception>
-    public PeerListener(string address, PeerAcceptor reception, PeerLimits limits, PeerSockets sockets, ILogger log, Action<Exception> onFatal)
+    public PeerListener(string address, PeerAcceptor acceptor, PeerLimits limits, PeerSockets sockets, ILogger log, Action<Exception> onFatal)
     {
-        _reception = reception;
+        _acceptor = acceptor;
         _limits = limits;
         _sockets = sockets;
         _log = log;
@@ -144,7 +142,7 @@ internal sealed class PeerListener : IDisposable
         if (oldest is not null)
         {
             oldest.Dispose();
-            _reception.NoteRefusal(oldest.Remote, $"it was the oldest of {PeerLimits.MaxHandshakes} connections with an unfinished handshake");
+            _acceptor.NoteRefusal(oldest.Remote, $"it was the oldest of {PeerLimits.MaxHandshakes} connections with an unfinished handshake");
         }
 
         Thread thread = new(() => Serve(socket), maxStackSize: 256 << 10) { IsBackground = true, Name = $"from {socket.Remote}" };
@@ -157,9 +155,9 @@ internal sealed class PeerListener : IDisposable
         {
             if (!_stopped.WaitOne(0))
             {
-                long deadlineMs = Environment.TickCount64 + _limits.HelloTimeoutMs;
-                _sockets.Encrypt(socket, isServer: true, _limits.HelloTimeoutMs);
-                _reception.Serve(socket, (int)(deadlineMs - Environment.TickCount64), () => EndHandshake(socket));
+                long deadlineMs = Environment.TickCount64 + _limits.AcceptTimeoutMs;
+                _sockets.Encrypt(socket, isServer: true, _limits.AcceptTimeoutMs);
+                _acceptor.Serve(socket, (int)(deadlineMs - Environment.TickCount64), () => EndHandshake(socket));
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
@@ -168,7 +166,7 @@ internal sealed class PeerListener : IDisposable
         }
         catch (HandshakeException e)
         {
-            _reception.NoteRefusal(socket.Remote, e.Message);
+            _acceptor.NoteRefusal(socket.Remote, e.Message);
         }
         catch (OutOfMemoryException e)
         {

@@ -4,15 +4,15 @@ using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>The result of asking who is at an address.</summary>
-/// <param name="Node">The node that answered; null if there is none that this version understands.</param>
-/// <param name="Trouble">Why <paramref name="Node"/> is null; otherwise empty.</param>
-internal readonly record struct PeerProbe(PeerInfo? Node, string Trouble)
+/// <summary>The result of probing an address.</summary>
+/// <param name="Node">The node that responded; null if there is none that this version understands.</param>
+/// <param name="Error">Why <paramref name="Node"/> is null; otherwise empty.</param>
+internal readonly record struct PeerProbe(PeerInfo? Node, string Error)
 {
-    /// <summary>Asks. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
+    /// <summary>Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
     public static async Task<PeerProbe> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
-        // It blocks, so it gets its own thread: the pool has requests to answer.
+        // It blocks, so it gets its own thread: the pool has requests to serve.
         Task<PeerProbe> asking = Task.Factory.StartNew(() => Ask(asker, address, timeoutMs, sockets), CancellationToken.None,
             TaskCreationOptions.LongRunning, TaskScheduler.Default);
         try
@@ -25,12 +25,12 @@ internal readonly record struct PeerProbe(PeerInfo? Node, string Trouble)
         }
     }
 
-    /// <summary>Asks; it blocks.</summary>
+    /// <summary>Probes an address, and blocks.</summary>
     public static PeerProbe Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
         try
         {
-            return new PeerProbe(PeerInquiry.Ask(asker, address, timeoutMs, sockets), "");
+            return new PeerProbe(ProbeClient.Ask(asker, address, timeoutMs, sockets), "");
         }
         catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {

@@ -14,7 +14,7 @@ internal sealed class PeerSocket : IDisposable
 
     private readonly Socket _socket;
     private readonly PeerMeter _meter;
-    private PeerTlsStream? _cipher;
+    private PeerTlsStream? _tls;
     private CancellationTokenRegistration _distrusting;
 
     /// <summary>A copy of the socket's own setting: reading that is a system call.</summary>
@@ -41,7 +41,7 @@ internal sealed class PeerSocket : IDisposable
     public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
 
     /// <summary>Connects.</summary>
-    /// <exception cref="SocketException">Nobody answered in time.</exception>
+    /// <exception cref="SocketException">Nobody responded in time.</exception>
     public static PeerSocket Connect(IPEndPoint target, int timeoutMs, PeerMeter meter)
     {
         Socket socket = new(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { Blocking = false };
@@ -73,40 +73,40 @@ internal sealed class PeerSocket : IDisposable
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Encrypt(TlsFiles certificates, bool isServer, int timeoutMs)
     {
-        _cipher = new PeerTlsStream(this, certificates, isServer, timeoutMs);
-        _distrusting = _cipher.Distrusted.Register(ShutDown);
+        _tls = new PeerTlsStream(this, certificates, isServer, timeoutMs);
+        _distrusting = _tls.Distrusted.Register(ShutDown);
     }
 
     /// <summary>Whether the other side has a certificate for that name or IP address.</summary>
-    public bool HasName(string host) => _cipher?.Remote.Names(host) == true;
+    public bool HasName(string host) => _tls?.Remote.Names(host) == true;
 
-    /// <summary>Whether the other side's certificate names a member: by its name, or by the host of one of its addresses. Without TLS, everybody is who they
-    /// say they are.</summary>
+    /// <summary>Whether the other side's certificate names a member: by its name, or by the host of one of its addresses. Without TLS, every claimed identity
+    /// is accepted.</summary>
     public bool IsOf(string name, params string[] addresses) =>
-        _cipher is null || HasName(name) || addresses.Any(address => HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
+        _tls is null || HasName(name) || addresses.Any(address => HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
 
     /// <summary>Makes sure that the connection <see cref="IsOf"/> a member.</summary>
-    /// <exception cref="HandshakeException">The certificate is another one's.</exception>
+    /// <exception cref="HandshakeException">The certificate belongs to another node.</exception>
     public void CheckIsOf(string name, params string[] addresses)
     {
         if (!IsOf(name, addresses))
         {
-            throw new HandshakeException($"the certificate {_cipher!.Remote.Subject} does not name {name}, nor the host of {addresses[0]}");
+            throw new HandshakeException($"the certificate {_tls!.Remote.Subject} does not name {name}, nor the host of {addresses[0]}");
         }
     }
 
     /// <summary>Reads what has arrived, or waits for something.</summary>
     /// <returns>0 at the end of the stream, -1 on timeout.</returns>
     /// <exception cref="SocketException">The connection broke.</exception>
-    public int Receive(Span<byte> target, int timeoutMs) => _cipher is { } cipher ? cipher.Receive(target, timeoutMs) : ReceivePlain(target, timeoutMs);
+    public int Receive(Span<byte> target, int timeoutMs) => _tls is { } tls ? tls.Receive(target, timeoutMs) : ReceivePlain(target, timeoutMs);
 
     /// <summary>Sends a short message completely, and blocks if necessary.</summary>
     /// <exception cref="SocketException">The connection broke, or the other side did not read in time.</exception>
     public void SendAll(ReadOnlySpan<byte> source, int timeoutMs)
     {
-        if (_cipher is { } cipher)
+        if (_tls is { } tls)
         {
-            cipher.SendAll(source, timeoutMs);
+            tls.SendAll(source, timeoutMs);
         }
         else
         {
@@ -120,7 +120,7 @@ internal sealed class PeerSocket : IDisposable
     /// <param name="broke">True if the connection broke.</param>
     /// <returns>The number of bytes sent.</returns>
     public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke) =>
-        _cipher is { } cipher ? cipher.TrySend(pieces, out broke) : TrySendPlain(pieces, out broke);
+        _tls is { } tls ? tls.TrySend(pieces, out broke) : TrySendPlain(pieces, out broke);
 
     /// <summary><see cref="Receive"/> for <see cref="PeerTlsStream"/>.</summary>
     internal int ReceivePlain(Span<byte> target, int timeoutMs)
@@ -259,7 +259,7 @@ internal sealed class PeerSocket : IDisposable
         _distrusting.Unregister();
         ShutDown();
         _socket.Dispose();
-        _cipher?.Dispose();
+        _tls?.Dispose();
     }
 
     /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor does not.</summary>

@@ -22,7 +22,7 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
 
     /// <summary>Connects, and proves who this node is if certificates are used.</summary>
     /// <param name="address">host:port.</param>
-    /// <exception cref="SocketException">The name is unknown, or nobody answered in time at any of its addresses.</exception>
+    /// <exception cref="SocketException">The name is unknown, or nobody responded in time at any of its addresses.</exception>
     /// <exception cref="HandshakeException">The other side has no certificate that this node trusts, or the other way round.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
     public PeerSocket Connect(string address, int timeoutMs)
@@ -50,7 +50,7 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
         }
     }
 
-    /// <summary>Tries a name's addresses in random order. So one at which another node answers, or nobody, does not hide the right one for good.</summary>
+    /// <summary>Tries a name's addresses in random order. So a dead or wrong address cannot hide the right one forever.</summary>
     private PeerSocket ConnectToAny(IPEndPoint[] targets, int timeoutMs)
     {
         Random.Shared.Shuffle(targets);

@@ -8,7 +8,7 @@ using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate of an authority that the other trusts.</summary>
+/// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate of a CA that the other trusts.</summary>
 /// <remarks>A sender must never block, and <see cref="SslStream"/> cannot send a part of what it gets. So what is encrypted is held here until the kernel has
 /// taken all of it, and only then counts as sent. Until then the caller offers the same bytes again, and they are not encrypted twice.</remarks>
 internal sealed class PeerTlsStream : IDisposable
@@ -28,8 +28,7 @@ internal sealed class PeerTlsStream : IDisposable
     private readonly long? _handshakeEndMs;
 
     /// <summary>Shakes hands; it blocks.</summary>
-    /// <param name="socket">The connection.</param>
-    /// <param name="certificates">This node's certificate, and whom it trusts.</param>
+    /// <param name="certificates">This node's certificate, and the CAs that it trusts.</param>
     /// <param name="isServer">True for an accepted connection.</param>
     /// <param name="timeoutMs">How long the other side may take for all of it.</param>
     /// <exception cref="HandshakeException">One side does not accept the other's certificate, or the other side does not use TLS.</exception>
@@ -41,7 +40,7 @@ internal sealed class PeerTlsStream : IDisposable
         string? fault = null;
         _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, certificate, chain, _) =>
         {
-            // Whose certificate it is gets checked later: only the peer protocol tells who the other side claims to be.
+            // The certificate's name is checked later: only the peer handshake says which node the other side claims to be.
             Distrusted = certificates.Trust.EndOf(chain);
             fault = certificate is null ? "the other side has no certificate: start it with --peer-tls-cert"
                 : CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain)) is { } why ? $"the certificate {certificate.Subject} {why}" : null;
@@ -83,7 +82,7 @@ internal sealed class PeerTlsStream : IDisposable
     /// <summary>The other side's certificate.</summary>
     public X509Certificate2 Remote => (X509Certificate2)_stream.RemoteCertificate!;
 
-    /// <summary>Cancelled when that certificate's authority has been removed.</summary>
+    /// <summary>Cancelled when that certificate's CA has been removed.</summary>
     public CancellationToken Distrusted { get; private set; }
 
     /// <summary>Reads, with the results of <see cref="PeerSocket.Receive"/>.</summary>
@@ -158,7 +157,7 @@ internal sealed class PeerTlsStream : IDisposable
     private sealed class SilenceException() : IOException("the other side sent nothing in time");
 
     /// <summary>The encrypted side of the stream.</summary>
-    private sealed class Wire(PeerTlsStream cipher) : Stream
+    private sealed class Wire(PeerTlsStream tls) : Stream
     {
         public override bool CanRead => true;
 
@@ -181,15 +180,15 @@ internal sealed class PeerTlsStream : IDisposable
         public override int Read(Span<byte> buffer)
         {
             // During the handshake, the other side waits for what is held.
-            cipher.SendHeld(cipher._timeoutMs);
-            int? leftMs = (int?)(cipher._handshakeEndMs - Environment.TickCount64);
-            return leftMs is not <= 0 && cipher._socket.ReceivePlain(buffer, leftMs ?? cipher._timeoutMs) is >= 0 and int count
+            tls.SendHeld(tls._timeoutMs);
+            int? leftMs = (int?)(tls._handshakeEndMs - Environment.TickCount64);
+            return leftMs is not <= 0 && tls._socket.ReceivePlain(buffer, leftMs ?? tls._timeoutMs) is >= 0 and int count
                 ? count : throw new SilenceException();
         }
 
         public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
-        public override void Write(ReadOnlySpan<byte> buffer) => cipher._held.Write(buffer);
+        public override void Write(ReadOnlySpan<byte> buffer) => tls._held.Write(buffer);
 
         public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 

@@ -12,15 +12,15 @@ namespace RaftStore.Cluster.Transport;
 /// <remarks>
 /// A connection carries frames in one direction only, from the node that opened it. So two nodes that connect to each other at the same time need not agree
 /// on which connection to keep, and a break in one direction says nothing about the other. The configuration decides who the members are. A member that has
-/// left stays connected for a while, so that it learns that it was removed. A node that is not a member here but belongs to this cluster is answered too: it
-/// may have been added by entries that this node does not have yet (<see cref="MemberCheck"/>).
+/// left stays connected for a while, so that it learns that it was removed. A node that is not a member here but belongs to this cluster is served too: it may
+/// have been added by entries that this node does not have yet (<see cref="MemberCheck"/>).
 /// </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
 
-    /// <summary>The most nodes to answer that are not members here; more than will join while one node is away.</summary>
-    private const int MaxGuests = 16;
+    /// <summary>The most non-members to serve; more than will join while one node is away.</summary>
+    private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
     private readonly Func<Configuration> _members;
@@ -29,23 +29,19 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private readonly PeerMeter _meter;
     private readonly ILogger _log;
     private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
-    private readonly Timer _farewells;
-    private readonly FrameMemoryLimit _guestRoom = new(PeerLimits.MaxGuestFrameBytes);
+    private readonly Timer _lingerTimer;
+    private readonly FrameMemoryLimit _nonMemberMemory = new(PeerLimits.MaxNonMemberFrameBytes);
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
     private ImmutableSortedDictionary<NodeId, string> _clientAddresses;
     private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
     private volatile Configuration? _newest;
-    private OutgoingSetting? _setting;
+    private OutgoingOptions? _setting;
     private bool _isStopped;
 
     /// <summary>Creates the transport. It does not connect before <see cref="Start"/>.</summary>
-    /// <param name="self">This node.</param>
     /// <param name="members">Returns the members as of the last applied entry; called from any thread.</param>
     /// <param name="addressesOf">Addresses to try for a member, the most likely first; at least one. Called before every attempt.</param>
-    /// <param name="limits">Limits and times.</param>
-    /// <param name="sockets">Opens connections.</param>
-    /// <param name="log">Where to log.</param>
     public PeerTransport(PeerIdentity self, Func<Configuration> members, Func<Member, IReadOnlyList<string>> addressesOf, PeerLimits limits,
         PeerSockets sockets, ILogger log)
     {
@@ -57,7 +53,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         _meter = sockets.Meter;
         _log = log;
         _clientAddresses = ImmutableSortedDictionary<NodeId, string>.Empty.Add(self.Id, self.ClientAddress);
-        _farewells = new Timer(_ => CloseLeft(), state: null, limits.FarewellLookMs, limits.FarewellLookMs);
+        _lingerTimer = new Timer(_ => CloseLeft(), state: null, limits.LingerCheckMs, limits.LingerCheckMs);
     }
 
     /// <summary>This node.</summary>
@@ -81,7 +77,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     {
         lock (_gate)
         {
-            _setting = new OutgoingSetting(_limits, _sockets, events, LearnClientAddress, _log);
+            _setting = new OutgoingOptions(_limits, _sockets, events, LearnClientAddress, _log);
         }
 
         Follow(configuration);
@@ -102,7 +98,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             {
                 if (member.Id != Self.Id)
                 {
-                    Reach(member, isGuest: false);
+                    Reach(member, isNonMember: false);
                 }
             }
 
@@ -113,7 +109,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                     // A new leader may have overwritten the entry that removed it.
                     link.LeftMs = -1;
                 }
-                else if (!link.IsGuest && link.LeftMs < 0)
+                else if (!link.IsNonMember && link.LeftMs < 0)
                 {
                     link.LeftMs = Environment.TickCount64;
                 }
@@ -141,7 +137,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     public bool Serve(PeerSocket socket, Member from, PeerChannel channel)
     {
         PeerEvents events;
-        bool isGuest;
+        bool isNonMember;
         lock (_gate)
         {
             if (_isStopped || _setting is null)
@@ -149,13 +145,13 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                 return true;
             }
 
-            if (!_links.ContainsKey(from.Id) && !TryWelcome(from))
+            if (!_links.ContainsKey(from.Id) && !TryAddNonMember(from))
             {
                 return false;
             }
 
             // A peer that connects again no longer uses its last connection, even if this node has not noticed yet.
-            isGuest = _links[from.Id].IsGuest;
+            isNonMember = _links[from.Id].IsNonMember;
             PeerSocket?[] incoming = _links[from.Id].Incoming;
             incoming[(int)channel]?.Dispose();
             incoming[(int)channel] = socket;
@@ -165,21 +161,21 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         LearnClientAddress(from.Id, from.ClientAddress);
         LearnPeerAddress(from.Id, from.PeerAddress);
         ProbePeer(from.Id);
-        PeerLog.Accepted(_log, from.Name, from.Id, StandingOf(from.Id), channel, socket.Remote);
+        PeerLog.Accepted(_log, from.Name, from.Id, StatusOf(from.Id), channel, socket.Remote);
         NonMemberThrottle pace = new();
-        using FrameSplitter cutter = new(Receive, PeerLimits.MaxFrameBytes(channel), isGuest ? _guestRoom : null);
-        string? error = ReadFrames(socket, cutter, KeepPace, out string why);
+        using FrameSplitter splitter = new(Receive, PeerLimits.MaxFrameBytes(channel), isNonMember ? _nonMemberMemory : null);
+        string? error = ReadFrames(socket, splitter, KeepPace, out string why);
         if (error is not null)
         {
             _meter.CountFrameRefused();
-            PeerLog.BadFrame(_log, from.Name, from.Id, StandingOf(from.Id), channel, error);
+            PeerLog.BadFrame(_log, from.Name, from.Id, StatusOf(from.Id), channel, error);
         }
         else
         {
-            PeerLog.Ended(_log, from.Name, from.Id, StandingOf(from.Id), channel, why);
+            PeerLog.Ended(_log, from.Name, from.Id, StatusOf(from.Id), channel, why);
         }
 
-        // If the peer's process ended, its other direction is dead too: check it before anything waits for an answer there.
+        // If the peer's process ended, its other direction is dead too: check it before anything waits for a response there.
         ProbePeer(from.Id);
         socket.Dispose();
         lock (_gate)
@@ -200,7 +196,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
         void KeepPace()
         {
-            if (pace.WaitMs(Environment.TickCount64) is > 0 and int waitMs && Links.GetValueOrDefault(from.Id) is { IsGuest: true })
+            if (pace.WaitMs(Environment.TickCount64) is > 0 and int waitMs && Links.GetValueOrDefault(from.Id) is { IsNonMember: true })
             {
                 _stopped.WaitOne(waitMs);
             }
@@ -210,7 +206,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     /// <summary>Closes every connection, without waiting for its thread.</summary>
     public void Close()
     {
-        _farewells.Dispose();
+        _lingerTimer.Dispose();
         _stopped.Set();
         lock (_gate)
         {
@@ -237,12 +233,12 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <summary>Opens the channels to a node, or opens them again if its name has changed.</summary>
-    private void Reach(Member peer, bool isGuest)
+    private void Reach(Member peer, bool isNonMember)
     {
         PeerLink? old = _links.GetValueOrDefault(peer.Id);
         if (old is not null && old.Peer.Name == peer.Name)
         {
-            Redescribe(old, peer, isGuest);
+            Redescribe(old, peer, isNonMember);
             return;
         }
 
@@ -250,10 +246,10 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         for (int channel = 0; channel < Channels; channel++)
         {
             outgoing[channel] = new OutgoingConnection(Self, peer, (PeerChannel)channel, () => AddressesOf(Links.GetValueOrDefault(peer.Id)?.Peer ?? peer),
-                StandingOf, _setting!);
+                StatusOf, _setting!);
         }
 
-        PeerLink link = new(peer, isGuest, outgoing) { Incoming = old?.Incoming ?? new PeerSocket?[Channels] };
+        PeerLink link = new(peer, isNonMember, outgoing) { Incoming = old?.Incoming ?? new PeerSocket?[Channels] };
         Volatile.Write(ref _links, _links.SetItem(peer.Id, link));
         foreach (OutgoingConnection connection in old?.Outgoing ?? [])
         {
@@ -268,14 +264,14 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
     /// <summary>Updates a node's description. An open connection stays, even if the address has changed: its handshake has proved who is there, and frames in
     /// flight must not be lost. A new address matters only for the next attempt to connect.</summary>
-    private void Redescribe(PeerLink link, Member peer, bool isGuest)
+    private void Redescribe(PeerLink link, Member peer, bool isNonMember)
     {
-        if (link.Peer.PeerAddress == peer.PeerAddress && link.IsGuest == isGuest)
+        if (link.Peer.PeerAddress == peer.PeerAddress && link.IsNonMember == isNonMember)
         {
             return;
         }
 
-        Volatile.Write(ref _links, _links.SetItem(peer.Id, new PeerLink(peer, isGuest, link.Outgoing) { Incoming = link.Incoming, LeftMs = link.LeftMs }));
+        Volatile.Write(ref _links, _links.SetItem(peer.Id, new PeerLink(peer, isNonMember, link.Outgoing) { Incoming = link.Incoming, LeftMs = link.LeftMs }));
         foreach (OutgoingConnection connection in link.Outgoing)
         {
             connection.Probe();
@@ -283,20 +279,20 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <summary>What a log line adds after a node's id: nothing if it is a member.</summary>
-    private string StandingOf(NodeId peer) => Links.GetValueOrDefault(peer) is { IsGuest: true } ? ", not a known member" : "";
+    private string StatusOf(NodeId peer) => Links.GetValueOrDefault(peer) is { IsNonMember: true } ? ", not a known member" : "";
 
-    private bool TryWelcome(Member stranger)
+    private bool TryAddNonMember(Member sender)
     {
-        if (stranger.PeerAddress.Length == 0 || _links.Values.Count(link => link.IsGuest) >= MaxGuests)
+        if (sender.PeerAddress.Length == 0 || _links.Values.Count(link => link.IsNonMember) >= MaxNonMembers)
         {
             return false;
         }
 
-        Reach(stranger, isGuest: true);
+        Reach(sender, isNonMember: true);
         return true;
     }
 
-    /// <summary>Closes the channels to members that left long ago, and to guests that sent nothing.</summary>
+    /// <summary>Closes the channels to members that left long ago, and to non-members that sent nothing.</summary>
     private void CloseLeft()
     {
         List<PeerLink> closed = [];
@@ -304,9 +300,9 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         {
             foreach (PeerLink link in _links.Values)
             {
-                bool isSilentGuest = link.IsGuest && Array.TrueForAll(link.Incoming, socket => socket is null);
-                bool hasLeft = link.LeftMs >= 0 && Environment.TickCount64 - link.LeftMs >= _limits.FarewellMs;
-                if (isSilentGuest || hasLeft)
+                bool isSilentNonMember = link.IsNonMember && Array.TrueForAll(link.Incoming, socket => socket is null);
+                bool hasLeft = link.LeftMs >= 0 && Environment.TickCount64 - link.LeftMs >= _limits.LingerMs;
+                if (isSilentNonMember || hasLeft)
                 {
                     closed.Add(link);
                     Volatile.Write(ref _links, _links.Remove(link.Peer.Id));
@@ -320,20 +316,20 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <returns>What is wrong with the bytes, or null if the connection simply ended.</returns>
-    private string? ReadFrames(PeerSocket socket, FrameSplitter cutter, Action keepPace, out string why)
+    private string? ReadFrames(PeerSocket socket, FrameSplitter splitter, Action keepPace, out string why)
     {
         try
         {
             while (true)
             {
-                int count = socket.Receive(cutter.GetBuffer(), _limits.SilenceTimeoutMs);
+                int count = socket.Receive(splitter.GetBuffer(), _limits.SilenceTimeoutMs);
                 if (count <= 0)
                 {
                     why = count == 0 ? "the other side closed it" : $"nothing arrived for {_limits.SilenceTimeoutMs} ms";
                     return null;
                 }
 
-                if (cutter.Advance(count) is { } error)
+                if (splitter.Advance(count) is { } error)
                 {
                     why = error;
                     return error;

@@ -4,7 +4,7 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Frames waiting to be sent on one connection, in order, limited in bytes. The first one may be sent in part. One thread at a time.</summary>
+/// <summary>Frames waiting to be sent on one connection, in order, limited in bytes. The first one may be sent in part. Not thread-safe.</summary>
 internal sealed class SendQueue(int maxBytes)
 {
     private readonly Queue<PeerFrame> _frames = new();

@@ -8,7 +8,7 @@ using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>What a new connection passes before HTTP: the limits, TLS, and the choice of the protocol.</summary>
+/// <summary>The connection middleware that runs before HTTP: limits, TLS, and protocol detection.</summary>
 internal sealed class ClientConnections
 {
     /// <summary>How long a connection may be idle.</summary>
@@ -23,18 +23,18 @@ internal sealed class ClientConnections
     /// <summary>The most connections to <c>--metrics-listen</c>. They come out of the reserve of open files.</summary>
     private const int MaxMetricsConnections = 32;
 
-    private readonly NodeService _host;
+    private readonly NodeService _node;
     private readonly ClientLimits _clients;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
-    private readonly SlowClientLimiter _unread;
+    private readonly SlowClientLimiter _slowClients;
     private readonly ConnectionLimiter _metricsLimiter;
 
     /// <summary>Sets the limits by the settings, the memory and the files that the process may open.</summary>
-    public ClientConnections(NodeService host, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
+    public ClientConnections(NodeService node, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
-        (_host, _clients, _settings, _log) = (host, clients, settings, loggers.CreateLogger("RaftStore.Http"));
-        _unread = new SlowClientLimiter(SlowClientLimiter.PlacesMaxFor(settings.MaxMemoryBytes));
+        (_node, _clients, _settings, _log) = (node, clients, settings, loggers.CreateLogger("RaftStore.Http"));
+        _slowClients = new SlowClientLimiter(SlowClientLimiter.MaxPermitsFor(settings.MaxMemoryBytes));
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / 64 / StreamBytes, 512, 16 << 10);
         int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
         int limit = OpenFiles.MaxConnections(wanted, OpenFiles.Count(), OpenFiles.Limits());
@@ -66,19 +66,19 @@ internal sealed class ClientConnections
 
         endpoint.Protocols = HttpProtocols.Http1AndHttp2;
         endpoint.Use(next => connection => AdmitAsync(connection, next));
-        if (_host.ClientCertificates is { } certificates)
+        if (_node.ClientCertificates is { } certificates)
         {
-            new ClientTls(certificates, _host, _settings).AddTo(endpoint);
+            new ClientTls(certificates, _node, _settings).AddTo(endpoint);
         }
 
-        endpoint.Use(next => connection => _host.IsServing || !Http2Detection.IsHttp2(connection)
+        endpoint.Use(next => connection => _node.IsServing || !Http2Detection.IsHttp2(connection)
             ? StartHttpAsync(connection, next) : StartWhenServingAsync(connection, next));
     }
 
     private static IPAddress AddressOf(ConnectionContext connection) => (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
 
     private CancellationTokenRegistration AbortOnFailure(ConnectionContext connection) =>
-        _host.Failed.UnsafeRegister(static state => ((ConnectionContext)state!).Abort(), connection);
+        _node.Failed.UnsafeRegister(static state => ((ConnectionContext)state!).Abort(), connection);
 
     private async Task ServeMetricsAsync(ConnectionContext connection, ConnectionDelegate next)
     {
@@ -90,27 +90,27 @@ internal sealed class ClientConnections
 
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        IDisposable? ofClient = ClientOutput.Attach(connection, _unread, _clients, _host.Clients);
-        using ConnectionPlace place = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
+        IDisposable? ofClient = ClientOutput.Attach(connection, _slowClients, _clients, _node.Clients);
+        using ConnectionPermits permits = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
         if (ofClient is null)
         {
             Limiter.NoteLimit("--client-connection-limit", _settings.MaxClientConnections, AddressOf(connection), _settings.MaxClientConnections);
         }
 
-        if (place.IsGranted)
+        if (permits.IsGranted)
         {
             using CancellationTokenRegistration abort = AbortOnFailure(connection);
             using OpeningConnection opening = new(connection);
-            await (_host.ClientCertificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
+            await (_node.ClientCertificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
             await next(connection);
         }
     }
 
-    /// <summary>A gRPC client sends calls on a connection as soon as the server has spoken. Until then it uses the other nodes.</summary>
+    /// <summary>A gRPC client sends calls on a connection as soon as it has the server's first frame. Until then it uses the other nodes.</summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        await _host.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (_host.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
+        await _node.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (_node.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
     }
 
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)

@@ -6,8 +6,9 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Reads a connection's requests. The server does not change threads to read: it uses the one that serves all sockets or, after an answer, the
-/// pump's. A client that never stops sending must not block these, so after a while its reads move to the thread pool. Belongs to one connection.</summary>
+/// <summary>Reads a connection's requests. The server does not change threads to read: it uses the one that serves all sockets or, after a response, the
+/// event loop's. A client that never stops sending must not block these, so after a while its reads move to the thread pool. Belongs to one
+/// connection.</summary>
 internal sealed class ClientInput(PipeReader input, ClientMeter? meter, RecentClients clients) : PipeReader
 {
     /// <summary>Reads before the thread changes. An ordinary request takes one or two.</summary>

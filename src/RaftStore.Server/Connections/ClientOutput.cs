@@ -10,23 +10,23 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Writes a connection's answers. If the server's buffer is full and it must wait for the client, the connection takes a place in
-/// <see cref="SlowClientLimiter"/>; if no place is free, the connection is closed. Belongs to one connection.</summary>
+/// <summary>Writes a connection's responses. If the server's buffer is full and it must wait for the client, the connection takes a permit of the
+/// <see cref="SlowClientLimiter"/>; if none is free, the connection is closed. Belongs to one connection.</summary>
 internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
 {
     private readonly ConnectionContext _connection;
     private readonly IDuplexPipe _transport;
-    private readonly SlowClientLimiter _unread;
+    private readonly SlowClientLimiter _slowClients;
     private readonly ClientMeter? _meter;
     private long _unsent;
-    private bool _isHurried;
+    private bool _hasShortTimeout;
 
-    private ClientOutput(ConnectionContext connection, SlowClientLimiter unread, ClientMeter? meter, RecentClients recent)
+    private ClientOutput(ConnectionContext connection, SlowClientLimiter slowClients, ClientMeter? meter, RecentClients recent)
     {
         _meter = meter;
         _connection = connection;
         _transport = connection.Transport;
-        _unread = unread;
+        _slowClients = slowClients;
         Input = new ClientInput(_transport.Input, meter, recent);
         Client = (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
     }
@@ -46,8 +46,8 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     /// <summary>All bytes that were sent on the connection.</summary>
     public long SentBytes { get; private set; }
 
-    /// <summary>Whether there would be a free place if the server had to wait for this client.</summary>
-    public bool HasRoom => _unread.HasRoom(Client);
+    /// <summary>Whether a permit would be free if the server had to wait for this client.</summary>
+    public bool HasRoom => _slowClients.HasRoom(Client);
 
     /// <inheritdoc/>
     public override bool CanGetUnflushedBytes => _transport.Output.CanGetUnflushedBytes;
@@ -56,12 +56,12 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     public override long UnflushedBytes => _transport.Output.UnflushedBytes;
 
     /// <summary>Inserts itself between a new connection and the server.</summary>
-    /// <returns>The connection's place, to dispose of when it ends; null if its client has too many connections.</returns>
-    public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter unread, ClientLimits limits, RecentClients recent)
+    /// <returns>The connection's permit, to dispose of when it ends; null if its client has too many connections.</returns>
+    public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, RecentClients recent)
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientMeter? meter = limits.CountsBytes ? new ClientMeter(limits, client) : null;
-        ClientOutput output = new(connection, unread, meter, recent);
+        ClientOutput output = new(connection, slowClients, meter, recent);
         connection.Transport = output;
         connection.Features.Set(output);
         return limits.TakeConnection(client);
@@ -71,15 +71,15 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     /// <remarks>Not on this thread: the server holds a lock while it flushes.</remarks>
     public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
 
-    /// <summary>Gives the client <see cref="ClientSockets.ShortPatience"/> from now on. One thread at a time.</summary>
+    /// <summary>Gives the client <see cref="ClientSockets.ShortPatience"/> from now on. Not thread-safe.</summary>
     public void ShortenTimeout()
     {
-        if (_isHurried || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)
+        if (_hasShortTimeout || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)
         {
             return;
         }
 
-        _isHurried = true;
+        _hasShortTimeout = true;
         try
         {
             ClientSockets.SetPatience(feature.Socket, ClientSockets.ShortPatience);
@@ -125,7 +125,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
     {
-        if (!_unread.TryEnter(this))
+        if (!_slowClients.TryEnter(this))
         {
             Evict();
             return await sending;
@@ -137,7 +137,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
         }
         finally
         {
-            _unread.Leave(this);
+            _slowClients.Leave(this);
         }
     }
 }

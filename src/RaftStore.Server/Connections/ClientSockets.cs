@@ -13,7 +13,7 @@ internal static class ClientSockets
     /// as reading, every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    /// <summary>The same while many responses are unread. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
+    /// <summary>The timeout while many responses are unread. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
     public static readonly TimeSpan ShortPatience = TimeSpan.FromSeconds(5);
 
     /// <summary>How much unsent data the kernel buffers. Without a limit it takes 4 MiB per connection. With a larger limit, a slow reader counts as
@@ -35,16 +35,16 @@ internal static class ClientSockets
     }
 
     /// <summary>Sets how long this request's client may stop reading.</summary>
-    public static void SetPatience(HttpContext context, TimeSpan patience)
+    public static void SetPatience(HttpContext context, TimeSpan timeout)
     {
         if (context.Features.Get<IConnectionSocketFeature>() is { } connection)
         {
-            SetPatience(connection.Socket, patience);
+            SetPatience(connection.Socket, timeout);
         }
     }
 
     /// <summary>Sets how long a client may stop reading.</summary>
-    public static void SetPatience(Socket socket, TimeSpan patience) => Set(socket, TcpUserTimeout, (int)patience.TotalMilliseconds);
+    public static void SetPatience(Socket socket, TimeSpan timeout) => Set(socket, TcpUserTimeout, (int)timeout.TotalMilliseconds);
 
     private static void Set(Socket socket, int option, int value)
     {

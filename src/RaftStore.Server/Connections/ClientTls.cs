@@ -12,16 +12,16 @@ using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the authority of the client's certificate is removed.</summary>
+/// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the CA of the client's certificate is removed.</summary>
 internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings)
 {
-    /// <summary>HTTP/1.1 can announce the end of a connection only in an answer. A client that asks nothing for this long is closed without that.</summary>
+    /// <summary>HTTP/1.1 can announce the end of a connection only in a response. A connection that is idle for this long is closed without notice.</summary>
     private const int IdleMs = 1000;
 
     /// <summary>True if this request should be the last of its connection.</summary>
     public static bool IsDistrusted(HttpContext context) => context.Features.Get<Trusted>() is { End.IsCancellationRequested: true };
 
-    /// <summary>Makes an address use it.</summary>
+    /// <summary>Adds TLS to a listening address.</summary>
     public void AddTo(ListenOptions endpoint)
     {
         endpoint.Use(next => connection =>
@@ -53,7 +53,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
-            // A resumed session has the client's certificate without its intermediate authorities.
+            // A resumed session has the client's certificate without its intermediate CAs.
             AllowTlsResume = current.Authorities is null,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
             {

@@ -6,7 +6,7 @@ using RaftStore.Cluster.Limits;
 namespace RaftStore.Server.Connections;
 
 /// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection replaces one of the address that holds the most. So a
-/// client that leaks connections does not shut out probes and other clients. Any thread may use it.</summary>
+/// client that leaks connections does not shut out probes and other clients. Thread-safe.</summary>
 /// <param name="limit">The most connections.</param>
 /// <param name="source">What has set the limit, for the log.</param>
 internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
@@ -97,7 +97,7 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 
     private sealed class Slot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
     {
-        // Weak, because ConnectionPlace relies on the garbage collector.
+        // Weak, because ConnectionPermits relies on the garbage collector.
         private readonly WeakReference<ConnectionContext> _connection = new(connection);
         private int _requests;
 

@@ -25,7 +25,7 @@ internal sealed class FrameBudget(int maxStreams)
     private const byte PaddedFlag = 8;
     private const int MaxPaddingBytes = 256;
 
-    /// <summary>Room for every setting there is. A longer frame repeats them, and counts as several.</summary>
+    /// <summary>Space for every setting there is. A longer frame repeats them, and counts as several.</summary>
     private const int MaxSettingsBytes = 64;
 
     /// <summary>For each stream, a client may set a priority, open a window and cancel it, whatever the server sends.</summary>
@@ -63,11 +63,11 @@ internal sealed class FrameBudget(int maxStreams)
     /// <remarks>A client may open all its streams at once, before any is served.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Says that a stream has turned out to be a request. Until then it counts as waste, because Kestrel drops malformed ones. Any thread.</summary>
+    /// <summary>Says that a stream has turned out to be a request. Until then it counts as waste, because Kestrel drops malformed ones. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
     /// <summary>Says that a gRPC call was admitted. From now on the client may cancel any number of calls: it could as well let them run, and closing the
-    /// connection would fail all its other calls. Any thread.</summary>
+    /// connection would fail all its other calls. Thread-safe.</summary>
     public void NoteGrpcCall() => _isGrpcClient = true;
 
     /// <summary>Counts the frames in the next bytes from the client, which may begin and end anywhere.</summary>
@@ -125,11 +125,11 @@ internal sealed class FrameBudget(int maxStreams)
                 _unservedStreams++;
                 return false;
             case FrameType.Ping when !_readHasPing:
-                // gRPC measures the link with thousands of pings a second, but it waits for each answer.
+                // gRPC measures the link with thousands of pings a second, but it waits for each response.
                 _readHasPing = true;
                 return false;
             case FrameType.Reset when stream > _lastStreamBeforeRead:
-                // Rapid reset (CVE-2023-44487): the client never wanted an answer.
+                // Rapid reset (CVE-2023-44487): the client never wanted a response.
                 _rapidResets++;
                 return false;
             case FrameType.Reset or FrameType.WindowUpdate or FrameType.Priority:

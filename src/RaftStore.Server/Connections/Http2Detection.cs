@@ -17,13 +17,13 @@ internal static class Http2Detection
     private static ReadOnlySpan<byte> Preface => "PRI "u8;
 
     /// <summary>Waits for a new connection's first bytes, and leaves them unread.</summary>
-    /// <param name="patience">How long the client may send nothing.</param>
-    public static async Task DetectAsync(ConnectionContext connection, TimeSpan patience)
+    /// <param name="timeout">How long the client may send nothing.</param>
+    public static async Task DetectAsync(ConnectionContext connection, TimeSpan timeout)
     {
         PipeReader input = connection.Transport.Input;
         while (true)
         {
-            ReadResult read = input.TryRead(out ReadResult present) ? present : await ReadAsync(connection, patience);
+            ReadResult read = input.TryRead(out ReadResult present) ? present : await ReadAsync(connection, timeout);
             bool? isHttp2 = read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
             if (isHttp2 == false)
             {
@@ -51,9 +51,9 @@ internal static class Http2Detection
     /// <summary>Whether a request came over real TLS.</summary>
     public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or Http2OverTls);
 
-    private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan patience)
+    private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan timeout)
     {
-        using CancellationTokenSource end = new(patience);
+        using CancellationTokenSource end = new(timeout);
         using CancellationTokenRegistration abort = end.Token.UnsafeRegister(static silent => ((ConnectionContext)silent!).Abort(), connection);
         return await connection.Transport.Input.ReadAsync(CancellationToken.None);
     }

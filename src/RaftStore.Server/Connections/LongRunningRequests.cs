@@ -3,7 +3,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Connections;
 
 /// <summary>Keeps an eighth of an HTTP/2 connection's streams free of watches and waits for locks. Otherwise the request that would end their wait could
-/// not get in. Any thread.</summary>
+/// not get in. Thread-safe.</summary>
 /// <param name="maxStreams">How many streams the connection may have open.</param>
 internal sealed class LongRunningRequests(int maxStreams)
 {

@@ -11,7 +11,6 @@ internal static class OpenFiles
     private const string LineStart = "Max open files";
 
     /// <summary>How many client connections to allow.</summary>
-    /// <param name="wanted">The setting.</param>
     /// <param name="open">Files that are open now. Each loaded library is one or two.</param>
     /// <param name="limits">The lines of <c>/proc/self/limits</c>; empty if there is no such file.</param>
     /// <returns><paramref name="wanted"/>, or fewer if the process may not open that many files.</returns>

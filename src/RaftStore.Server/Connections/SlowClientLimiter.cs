@@ -3,17 +3,17 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Counts connections whose client reads more slowly than answers are written. Each holds memory until the client reads or the connection
-/// is closed, so their number is limited, and one client cannot take every place.</summary>
-/// <param name="maxPlaces">The most such connections.</param>
-internal sealed class SlowClientLimiter(int maxPlaces)
+/// <summary>Counts connections whose client reads more slowly than responses are written. Each holds memory until the client reads or the connection
+/// is closed, so their number is limited, and one client cannot take every permit.</summary>
+/// <param name="maxPermits">The most such connections.</param>
+internal sealed class SlowClientLimiter(int maxPermits)
 {
     /// <summary>The most memory such a connection holds: the server's 64 KiB buffer, as much again for the next write, what was read ahead, and so
     /// on.</summary>
-    private const int PlaceBytes = 160 << 10;
+    private const int PermitBytes = 160 << 10;
 
     /// <summary>While more connections than this wait, all of them get <see cref="ClientSockets.ShortPatience"/>.</summary>
-    private const int MaxPatient = 16;
+    private const int MaxWithLongTimeout = 16;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<IPAddress, int> _countByClient = [];
@@ -22,11 +22,11 @@ internal sealed class SlowClientLimiter(int maxPlaces)
     private readonly HashSet<ClientOutput> _withLongTimeout = [];
     private int _count;
 
-    /// <summary>The number of places for a process with this much memory: they may use an eighth of it, 128 MiB at most.</summary>
-    public static int PlacesMaxFor(long memoryBytes) => (int)(Math.Min(memoryBytes / 8, 128L << 20) / PlaceBytes);
+    /// <summary>The number of permits for a process with this much memory: they may use an eighth of it, 128 MiB at most.</summary>
+    public static int MaxPermitsFor(long memoryBytes) => (int)(Math.Min(memoryBytes / 8, 128L << 20) / PermitBytes);
 
-    /// <summary>Checks whether a long answer may begin.</summary>
-    /// <returns>Null, or the refusal to answer with; the connection is closed after it.</returns>
+    /// <summary>Checks whether a long response may begin.</summary>
+    /// <returns>Null, or the refusal to return; the connection is closed after it.</returns>
     public static Problem? Check(HttpContext context)
     {
         if (context.Features.Get<ClientOutput>() is not { HasRoom: false })
@@ -38,30 +38,30 @@ internal sealed class SlowClientLimiter(int maxPlaces)
         return new Problem(ProblemType.Overloaded, "This client has too many unread answers. Read those first, or try again later.");
     }
 
-    /// <summary>Whether this client has fewer places than are left for all other clients.</summary>
+    /// <summary>Whether this client has fewer permits than are left for all other clients.</summary>
     public bool HasRoom(IPAddress client)
     {
         lock (_gate)
         {
-            return _countByClient.GetValueOrDefault(client) < maxPlaces - _count;
+            return _countByClient.GetValueOrDefault(client) < maxPermits - _count;
         }
     }
 
-    /// <summary>Takes a place for a client that the server must wait for.</summary>
-    /// <returns>False if no place is free; otherwise <see cref="Leave"/> returns it.</returns>
+    /// <summary>Takes a permit for a client that the server must wait for.</summary>
+    /// <returns>False if no permit is free; otherwise <see cref="Leave"/> returns it.</returns>
     public bool TryEnter(ClientOutput connection)
     {
         lock (_gate)
         {
             int count = _countByClient.GetValueOrDefault(connection.Client);
-            if (count >= maxPlaces - _count)
+            if (count >= maxPermits - _count)
             {
                 return false;
             }
 
             _countByClient[connection.Client] = count + 1;
             _withLongTimeout.Add(connection);
-            if (++_count > MaxPatient)
+            if (++_count > MaxWithLongTimeout)
             {
                 foreach (ClientOutput waiting in _withLongTimeout)
                 {
@@ -75,7 +75,7 @@ internal sealed class SlowClientLimiter(int maxPlaces)
         }
     }
 
-    /// <summary>Returns the place: the client reads again, or has disconnected.</summary>
+    /// <summary>Releases the permit: the client reads again, or has disconnected.</summary>
     public void Leave(ClientOutput connection)
     {
         lock (_gate)

@@ -29,13 +29,13 @@ namespace RaftStore.Server.Hosting;
 /// <summary>Builds the web application: Kestrel with its limits, the services and the APIs.</summary>
 internal static class ServerApp
 {
-    /// <summary>The longest request line. It has room for any key of 10 KiB; longer ones may need a transaction.</summary>
+    /// <summary>The longest request line. It has space for any key of 10 KiB; longer ones may need a transaction.</summary>
     private const int MaxRequestLineBytes = 32 << 10;
 
     private const int MaxRequestHeaderBytes = 32 << 10;
     private const int MaxRequestHeaders = 100;
 
-    /// <summary>The most that is read ahead on a connection while a request is being answered, pipelined requests included.</summary>
+    /// <summary>The most that is read ahead on a connection while a request is being served, pipelined requests included.</summary>
     private const int MaxReadAheadBytes = 16 << 10;
 
     /// <summary>The least: what the server's buffers hold.</summary>
@@ -44,12 +44,12 @@ internal static class ServerApp
     /// <summary>A process with little memory reads ahead so little that this many connections with unfinished requests fill a sixteenth of it.</summary>
     private const int UnfinishedRequests = 2000;
 
-    /// <summary>Room for a key, and for what surrounds a value, in a gRPC message.</summary>
-    private const int MessageRoomBytes = 2 * HardLimits.MaxKeyBytes;
+    /// <summary>Space for a key, and for what surrounds a value, in a gRPC message.</summary>
+    private const int MessageOverheadBytes = 2 * HardLimits.MaxKeyBytes;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>If a body or an answer is transferred more slowly than this, the server aborts it after a grace period.</summary>
+    /// <summary>If a body or a response is transferred more slowly than this, the server aborts it after a grace period.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 1024, gracePeriod: TimeSpan.FromSeconds(5));
 
     private static readonly Encoding Digits = new DigitsEncoding();
@@ -100,7 +100,7 @@ internal static class ServerApp
         builder.Services.AddSingleton<EtcdApi>();
         builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
         builder.Services.AddSingleton<HttpApi>();
-        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageRoomBytes);
+        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageOverheadBytes);
         builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<KvService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
 
         // By then every request has its outcome. What is left are clients that do not finish sending or reading.

@@ -9,7 +9,7 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Accounts;
 
-/// <summary>What to do with users, roles and tokens, decided on the basis of one state of them.</summary>
+/// <summary>A change of users, roles and tokens, decided from one state of them, or the reason to refuse it.</summary>
 /// <param name="Change">The change; null if there is nothing to change.</param>
 /// <param name="Problem">Why nothing may be changed; null if it may.</param>
 internal readonly record struct AuthDecision(AuthChange? Change, Problem? Problem)
@@ -26,7 +26,7 @@ internal sealed record NewToken(string Token, long ExpiresMs);
 /// <summary>Shows and changes users, roles and tokens, for every API.</summary>
 internal sealed class AuthService(KvService store, Permissions permissions, Passwords passwords, Authenticator authenticator, ServerSettings settings)
 {
-    /// <summary>True if rights are checked, as far as this node knows.</summary>
+    /// <summary>True if permissions are checked, as far as this node knows.</summary>
     public bool IsEnabled => permissions.Rules is { IsEnabled: true };
 
     /// <summary>True if there is a user or a role with that name, as far as this node knows.</summary>
@@ -42,7 +42,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
     }
 
     /// <summary>Changes users, roles and tokens.</summary>
-    /// <param name="decide">Decides what to change. Called again if somebody else has changed something in the meantime.</param>
+    /// <param name="decide">Decides what to change. Called again if another change was applied in the meantime.</param>
     /// <returns>Why nothing has changed, or null.</returns>
     public async ValueTask<Problem?> ChangeAsync(ServiceCall call, Func<AuthView, AuthDecision> decide)
     {
@@ -75,7 +75,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         }
     }
 
-    /// <summary>Turns the checks of rights on or off.</summary>
+    /// <summary>Turns authentication on or off.</summary>
     public ValueTask<Problem?> SwitchAsync(ServiceCall call, bool isOn) =>
         ChangeAsync(call, rules => new AuthDecision(rules.IsEnabled == isOn ? null : new AuthChange(rules.Revision, isOn), null));
 
@@ -154,7 +154,6 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
     }
 
     /// <summary>Gives a user a token for their password.</summary>
-    /// <param name="asked">The request.</param>
     public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(ServiceCall asked, string user, string password)
     {
         asked.Audit?.NoteAbout(user);
@@ -197,7 +196,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         roles?.FirstOrDefault(role => role != AuthRole.Root && rules.FindRole(role) is null) is { } missing
             ? new Problem(ProblemType.RoleNotFound, $"There is no role '{missing}'. Create it first.") : null;
 
-    /// <summary>Checks that somebody can still change everything afterwards, and that there is room.</summary>
+    /// <summary>Checks that a root user remains after the change, and that the change stays within the limits.</summary>
     private Problem? Check(AuthView rules, AuthChange change)
     {
         int before = rules.Accounts.Count() + rules.Roles.Count();

@@ -3,18 +3,18 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>What the audit log will say about one request. It collects the keys where their rights are checked, so no request can touch a key without a
+/// <summary>What the audit log will say about one request. It collects the keys where their permissions are checked, so no request can touch a key without a
 /// trace.</summary>
 /// <param name="log">Where it is written.</param>
 /// <param name="action">What was asked for.</param>
-/// <param name="who">Who asked; null for nobody with a name.</param>
+/// <param name="who">The caller's name; null if it is unauthenticated.</param>
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
     /// <summary>How many keys or ranges a line names. A request with more has further lines before its last, with the outcome <c>continued</c>.</summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
 
-    /// <summary>Paths and names are cut after this many characters, because a stranger may have chosen them.</summary>
+    /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
     private const int MaxTextLength = 200;
 
     private readonly List<AuditedKeys> _keys = [];
@@ -31,12 +31,12 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
     public bool? Succeeded { get; set; }
 
-    /// <summary>These rights, which note every key that they are asked for.</summary>
+    /// <summary>Wraps permissions so that every key that is checked against them is recorded.</summary>
     /// <param name="revision">The revision that is read; 0 for none.</param>
-    public AccountPermissions Telling(AccountPermissions rights, long revision)
+    public AccountPermissions Telling(AccountPermissions granted, long revision)
     {
         NoteRevision(revision);
-        return rights.WithObserver(Note);
+        return granted.WithObserver(Note);
     }
 
     /// <summary>Notes which users, roles or tokens a request is about.</summary>

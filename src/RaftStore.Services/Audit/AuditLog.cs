@@ -62,15 +62,15 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How many lines were lost because they could not be written.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
-    /// <summary>True if requests must be refused, because nobody could know of them later.</summary>
+    /// <summary>True if requests must be refused, because they could not be recorded.</summary>
     public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= MaxWaitingBytes / 2);
 
     /// <summary>Adds a line. It is lost if too many wait.</summary>
-    /// <param name="mayBeFlood">True to only count it if there are many such lines. A stranger could otherwise push all evidence out of the files.</param>
+    /// <param name="mayBeFlood">True to only count it if there are many such lines. An attacker could otherwise push all evidence out of the files.</param>
     public void Write(AuditLine line, bool mayBeFlood = false)
     {
-        using RateLimitLease? room = mayBeFlood ? _floodLines.AttemptAcquire(line) : null;
-        if (room is { IsAcquired: false })
+        using RateLimitLease? permit = mayBeFlood ? _floodLines.AttemptAcquire(line) : null;
+        if (permit is { IsAcquired: false })
         {
             Interlocked.Increment(ref _skipped);
         }

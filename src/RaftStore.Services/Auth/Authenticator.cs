@@ -13,7 +13,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Finds out who sends a request: by a token, by a user name and password, or by the client's certificate.</summary>
+/// <summary>Authenticates callers: by a token, by a user name and password, or by a client certificate.</summary>
 internal sealed class Authenticator(NodeHost host, Permissions permissions, Passwords passwords, ServerSettings settings)
 {
     private const string CommonNameOid = "2.5.4.3";
@@ -30,10 +30,10 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
     /// <summary>Checks a name and a password.</summary>
     public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, IPAddress? from)
     {
-        Caller nobody = new(0, null, from);
+        Caller anonymous = new(0, null, from);
         if (permissions.Rules?.FindUser(user) is { } known && passwords.Remembers(known, password, from))
         {
-            return (CallerOf(known, nobody), null);
+            return (CallerOf(known, anonymous), null);
         }
 
         // This node may not know a new user or password yet.
@@ -44,31 +44,31 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
 
         AuthAccount? account = permissions.Rules?.FindUser(user);
         return await passwords.CheckAsync(user, account, password, from) is { } wrong
-            ? (nobody with { Claimed = user }, wrong) : (CallerOf(account, nobody), null);
+            ? (anonymous with { Claimed = user }, wrong) : (CallerOf(account, anonymous), null);
     }
 
     private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
-    private static Caller CallerOf(AuthAccount? account, Caller nobody) => account is null
-        ? nobody : new Caller(account.Number, account.Name, nobody.From) { SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
+    private static Caller CallerOf(AuthAccount? account, Caller anonymous) => account is null
+        ? anonymous : new Caller(account.Number, account.Name, anonymous.From) { SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
 
     /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
-    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller nobody, string encoded) => TryReadPair(encoded, out string user, out string password)
-        ? LogInAsync(user, password, nobody.From)
-        : new((nobody, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
+    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded) => TryReadPair(encoded, out string user, out string password)
+        ? LogInAsync(user, password, anonymous.From)
+        : new((anonymous, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
 
-    /// <summary>The user that a client certificate names; <paramref name="nobody"/> if there is none.</summary>
-    public Caller Identify(Caller nobody, AuthView rules, X509Certificate2? certificate) =>
-        NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), nobody) : nobody;
+    /// <summary>The user that a client certificate names; <paramref name="anonymous"/> if there is none.</summary>
+    public Caller Identify(Caller anonymous, AuthView rules, X509Certificate2? certificate) =>
+        NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), anonymous) : anonymous;
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
     /// <param name="extendsLogin">True if a login lasts for <c>--login-ttl</c> after this use, as in etcd.</param>
-    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller nobody, AuthView? rules, string shown, bool extendsLogin)
+    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
     {
-        ReadOnlySpan<char> token = (shown.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? shown.AsSpan(Bearer.Length) : shown).Trim();
+        ReadOnlySpan<char> token = (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();
         if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out KnownToken? known) || known.Rules != rules || known.ExpiresMs <= NowMs)
         {
-            return FindAsync(nobody, token.ToString(), extendsLogin);
+            return FindAsync(anonymous, token.ToString(), extendsLogin);
         }
 
         if (extendsLogin)
@@ -76,7 +76,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
             Extend(known);
         }
 
-        return new((known.Caller with { From = nobody.From }, null));
+        return new((known.Caller with { From = anonymous.From }, null));
     }
 
     /// <summary>Moves the end of a login through the log, in the background. It adds an eighth, so that most uses need no entry.</summary>
@@ -98,11 +98,11 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         }
     }
 
-    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller nobody, string token, bool extendsLogin)
+    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller anonymous, string token, bool extendsLogin)
     {
         if (host.Replica is not { } replica)
         {
-            return (nobody, null);
+            return (anonymous, null);
         }
 
         // This node may not know a new token yet.
@@ -119,7 +119,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
 
         if (account is null || rules is null)
         {
-            return (nobody, rules is not { IsEnabled: true } ? null : unsure ?? Permissions.LoginEnded());
+            return (anonymous, rules is not { IsEnabled: true } ? null : unsure ?? Permissions.LoginEnded());
         }
 
         if (_known.Count >= MaxKnown)
@@ -127,7 +127,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
             _known.Clear();
         }
 
-        Caller caller = CallerOf(account, nobody);
+        Caller caller = CallerOf(account, anonymous);
         KnownToken known = _known[token] = new(rules, caller, hash.Value, expiresMs) { ExtendedMs = account.IsToken ? long.MaxValue : expiresMs };
         if (extendsLogin)
         {
@@ -146,7 +146,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         return colon >= 0;
     }
 
-    /// <summary>Whose token that is; null for nobody's, or one that has ended.</summary>
+    /// <summary>The account of a token; null if the token is unknown or has expired.</summary>
     private AuthAccount? Find(TokenHash hash, out long expiresMs)
     {
         expiresMs = 0;
@@ -178,7 +178,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
             return null;
         }
 
-        string name = _names.GetValue(certificate, static shown => shown.SubjectName.EnumerateRelativeDistinguishedNames()
+        string name = _names.GetValue(certificate, static presented => presented.SubjectName.EnumerateRelativeDistinguishedNames()
             .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue() ?? "");
         return name.Length > 0 ? name : null;
     }

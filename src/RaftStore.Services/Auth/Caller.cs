@@ -5,13 +5,13 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Who sent a request.</summary>
-/// <param name="Account">The number of their account; 0 if they have not shown who they are.</param>
-/// <param name="Name">The name of their account.</param>
-/// <param name="From">The address of their connection. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write anything there.</param>
+/// <summary>The sender of a request.</summary>
+/// <param name="Account">The account's number; 0 for an unauthenticated caller.</param>
+/// <param name="Name">The account's name.</param>
+/// <param name="From">The connection's remote address. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write anything there.</param>
 internal readonly record struct Caller(long Account, string? Name, IPAddress? From = null)
 {
-    /// <summary>The revision of the password or token that they have shown; see <see cref="AuthAccount"/>.</summary>
+    /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
     public long SecretRevision { get; init; }
 
     /// <summary>A node that acts for the cluster and not for a client.</summary>
@@ -20,25 +20,25 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>When a machine's token ends, in milliseconds since 1970; 0 for never.</summary>
     public long ExpiresMs { get; init; }
 
-    /// <summary>The name that somebody has given with a wrong password; null for none.</summary>
+    /// <summary>The user name that came with a wrong password; null for none.</summary>
     public string? Claimed { get; init; }
 
-    /// <summary>Why they get nothing, if their route has admitted them anyway; otherwise null.</summary>
+    /// <summary>The authentication error, if the route admits the caller despite it; otherwise null.</summary>
     public Problem? Refusal { get; init; }
 
-    /// <summary>True if they have an account.</summary>
+    /// <summary>True if the caller is authenticated.</summary>
     public bool IsKnown => Account != 0;
 
-    /// <summary>True if their token has ended since they showed it.</summary>
+    /// <summary>True if the caller's token has expired since it was checked.</summary>
     public bool HasExpired => ExpiresMs > 0 && ExpiresMs <= TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>True if their open watches and renewals continue after a password change, as in etcd.</summary>
+    /// <summary>True if the caller's open watches and renewals continue after a password change, as in etcd.</summary>
     public bool SurvivesPasswordChange { get; init; }
 
-    /// <summary>True if their password has changed since they logged in.</summary>
+    /// <summary>True if the caller's password has changed since its login.</summary>
     public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
 
-    /// <summary>Their permissions now, for a stream that they opened earlier.</summary>
+    /// <summary>The caller's current permissions, for a stream that it opened earlier.</summary>
     public AccountPermissions RightsBy(AuthView rules) =>
         HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
 }

@@ -37,31 +37,31 @@ internal sealed partial class Passwords : IDisposable
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
 
     private readonly PasswordHasher<string> _hasher = new(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
-    private readonly ConcurrencyLimiter _turns = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting });
+    private readonly ConcurrencyLimiter _hashing = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting });
     private readonly PartitionedRateLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(MaxFailures);
     private readonly PartitionedRateLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(MaxFailures);
     private readonly PartitionedRateLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(MaxAddressFailures);
-    private readonly PartitionedRateLimiter<IPAddress> _addressTurns = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
+    private readonly PartitionedRateLimiter<IPAddress> _hashingByAddress = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
         address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }));
 
     /// <summary>Passwords that were right, by the hash that each fits. A client that sends one with every request would otherwise have to wait each time. They
     /// are stored as hashes with a key that only this process knows.</summary>
-    private readonly ConcurrentDictionary<string, UInt128> _right = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, UInt128> _verified = new(StringComparer.Ordinal);
 
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
-    private readonly Lazy<string> _nobodys;
+    private readonly Lazy<string> _dummyHash;
 
     /// <summary>Prepares to check passwords.</summary>
-    public Passwords() => _nobodys = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
+    public Passwords() => _dummyHash = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        _turns.Dispose();
+        _hashing.Dispose();
         _failures.Dispose();
         _misses.Dispose();
         _addressFailures.Dispose();
-        _addressTurns.Dispose();
+        _hashingByAddress.Dispose();
     }
 
     /// <summary>Reads a hash that a client of etcd's API has made: bcrypt's, in base64.</summary>
@@ -80,24 +80,24 @@ internal sealed partial class Passwords : IDisposable
             return (null, new Problem(ProblemType.InvalidRequest, $"A password has 1 to {MaxLength} characters."));
         }
 
-        using RateLimitLease turn = await _turns.AcquireAsync();
+        using RateLimitLease turn = await _hashing.AcquireAsync();
         return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
     }
 
-    /// <summary>True if a password was right not long ago, and still is. The quick answer would let anybody guess at full speed, so an address that has missed
-    /// too often always gets false, and must pass <see cref="CheckAsync"/>.</summary>
+    /// <summary>True if a password was right not long ago, and still is. The quick response would allow guessing at full speed, so an address with too many
+    /// failures always gets false, and must pass <see cref="CheckAsync"/>.</summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
-        if (!_right.TryGetValue(account.Secret, out UInt128 right))
+        if (!_verified.TryGetValue(account.Secret, out UInt128 right))
         {
             return false;
         }
 
-        bool isRight = right == DigestOf(password);
-        using RateLimitLease mayMiss = _misses.AttemptAcquire(who, permitCount: isRight ? 0 : 1);
+        bool isCorrect = right == DigestOf(password);
+        using RateLimitLease mayMiss = _misses.AttemptAcquire(who, permitCount: isCorrect ? 0 : 1);
         using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
-        return isRight && mayMiss.IsAcquired && mayTry.IsAcquired;
+        return isCorrect && mayMiss.IsAcquired && mayTry.IsAcquired;
     }
 
     /// <summary>Checks a password. It takes as long for a user who does not exist, or has no password.</summary>
@@ -114,7 +114,7 @@ internal sealed partial class Passwords : IDisposable
         }
 
         // The limits are checked after the wait, so that guesses cannot queue up past them.
-        using RateLimitLease place = await _addressTurns.AcquireAsync(address);
+        using RateLimitLease permit = await _hashingByAddress.AcquireAsync(address);
         using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
         if (!mayTryAny.IsAcquired)
         {
@@ -127,32 +127,32 @@ internal sealed partial class Passwords : IDisposable
             return MustWait($"There were {MaxFailures} wrong passwords in a minute.");
         }
 
-        if (place.IsAcquired && account is not null && _right.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
+        if (permit.IsAcquired && account is not null && _verified.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
         {
             return null;
         }
 
-        using RateLimitLease? turn = place.IsAcquired ? await _turns.AcquireAsync() : null;
+        using RateLimitLease? turn = permit.IsAcquired ? await _hashing.AcquireAsync() : null;
         if (turn?.IsAcquired != true)
         {
             return TooBusy();
         }
 
-        string hash = account?.Secret is { Length: > 0 } own and not AuthAccount.LockedSecret ? own : _nobodys.Value;
-        bool isRight = await Task.Run(() => account is { HasBcryptHash: true }
+        string hash = account?.Secret is { Length: > 0 } own and not AuthAccount.LockedSecret ? own : _dummyHash.Value;
+        bool isCorrect = await Task.Run(() => account is { HasBcryptHash: true }
             ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed);
-        if (!isRight || account is null || password.Length == 0)
+        if (!isCorrect || account is null || password.Length == 0)
         {
             _failures.AttemptAcquire(who).Dispose();
             return Wrong(address);
         }
 
-        if (_right.Count >= MaxRemembered)
+        if (_verified.Count >= MaxRemembered)
         {
-            _right.Clear();
+            _verified.Clear();
         }
 
-        _right[account.Secret] = DigestOf(password);
+        _verified[account.Secret] = DigestOf(password);
         return null;
     }
 

@@ -2,10 +2,10 @@ using RaftStore.Services.Audit;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Who calls the service, with which right, and the deadline.</summary>
+/// <summary>The context of a call to a service: the caller, the required permission and the deadline.</summary>
 /// <param name="Caller">Who calls.</param>
 /// <param name="Permission">The right that they need: that of the route.</param>
-/// <param name="DeadlineMs">The latest time for an answer, on the node's clock in milliseconds. The node's own timeout applies as well, and starts when the
+/// <param name="DeadlineMs">The latest time for a response, on the node's clock in milliseconds. The node's own timeout applies as well, and starts when the
 /// service is called.</param>
 internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Permission, long DeadlineMs = long.MaxValue)
 {

@@ -5,7 +5,7 @@ using System.Text;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>What the cluster stores of a token. Tokens are random and long, so nobody can find one by trying, and a fast hash is enough.</summary>
+/// <summary>What the cluster stores of a token. Tokens are random and long, so they cannot be guessed, and a fast hash is enough.</summary>
 /// <param name="digest">A hash of the token; its first half counts.</param>
 internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
 {

@@ -37,7 +37,7 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
         }
         catch (KvInvariantException broken)
         {
-            // The memory is corrupt, so every further answer could be wrong.
+            // The memory is corrupt, so every further response could be wrong.
             host.Fail(broken);
             throw;
         }

@@ -4,7 +4,7 @@ using RaftStore.Node;
 
 namespace RaftStore.Services.Errors;
 
-/// <summary>The only place that turns the outcome of a request into an error answer.</summary>
+/// <summary>The only place that turns the outcome of a request into an error response.</summary>
 internal static class Outcomes
 {
     /// <summary>The request needs newer rules than those in force.</summary>
@@ -136,7 +136,7 @@ internal static class Outcomes
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
 
-    /// <summary>The error for somebody who asked for what they may not have. It does not tell whether it exists.</summary>
+    /// <summary>The error for a caller without the permission. It does not reveal whether the resource exists.</summary>
     public static Problem Denied(bool isKnown) => isKnown
         ? new Problem(ProblemType.Forbidden, "You have no right to that. Ask somebody with the right 'auth' for a role that has it.")
         : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");

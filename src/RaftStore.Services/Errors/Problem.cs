@@ -1,6 +1,6 @@
 namespace RaftStore.Services.Errors;
 
-/// <summary>An error answer.</summary>
+/// <summary>An error response.</summary>
 /// <param name="Type">What kind of error it is.</param>
 /// <param name="Detail">What happened and what to do, in a sentence or two.</param>
 internal sealed record Problem(ProblemType Type, string Detail)
@@ -14,7 +14,7 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For a missing key: the revision that deleted it, if history still has it; otherwise 0.</summary>
     public long DeletedRevision { get; init; }
 
-    /// <summary>The store's revision that the answer refers to: a key that is missing now may exist in a newer one. Null for this node's latest
+    /// <summary>The store's revision that the response refers to: a key that is missing now may exist in a newer one. Null for this node's latest
     /// revision.</summary>
     public long? StoreRevision { get; init; }
 
@@ -27,7 +27,7 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For 429 and 503: how long the client should wait.</summary>
     public int RetryAfterSeconds { get; init; } = 1;
 
-    /// <summary>For a caller who has not shown who they are: true if they have shown a token that is not valid.</summary>
+    /// <summary>For 401: true if the caller presented a token that is not valid.</summary>
     public bool IsTokenInvalid { get; init; }
 
     /// <summary>For a lock: what its holder calls itself; null if unknown.</summary>

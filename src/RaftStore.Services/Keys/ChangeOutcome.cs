@@ -5,7 +5,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Keys;
 
 /// <summary>The outcome of a write.</summary>
-/// <param name="Result">The store's answer; empty if the write did not reach it.</param>
+/// <param name="Result">The store's response; empty if the write did not reach it.</param>
 /// <param name="Problem">Null if the write was applied. Otherwise why not; <see cref="ProblemType.LeavesOutcomeUnknown"/> says if it may have been.</param>
 internal readonly record struct ChangeOutcome(KvResult Result, Problem? Problem) : IDisposable
 {

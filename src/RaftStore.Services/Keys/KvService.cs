@@ -16,15 +16,15 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>Reads and writes for every API. An API parses a request, calls this from any thread, and writes the answer; permissions, limits, consistency and
+/// <summary>Reads and writes for every API. An API parses a request, calls this from any thread, and writes the response; permissions, limits, consistency and
 /// timeouts are decided here. Needs a node of a formed cluster.</summary>
 internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuota quota, ServerSettings settings)
 {
     /// <summary>How long a transaction may always be, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
 
-    /// <summary>Room for the keys of a transaction with the longest value. With it, the command still fits into a log entry.</summary>
-    private const int TransactionRoomBytes = 16 << 10;
+    /// <summary>Space for the keys of a transaction with the longest value. With it, the command still fits into a log entry.</summary>
+    private const int TransactionOverheadBytes = 16 << 10;
 
     /// <summary>How long a write waits for the latest rules, in milliseconds. A new cluster gets them just after its first election.</summary>
     private const int UpgradeTimeoutMs = 2000;
@@ -47,23 +47,23 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
     /// <summary>Waits until this node is as recent as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingRead ReadAsync(ServiceCall call, ReadConstraints terms, ResumeOn resumeOn = ResumeOn.ThreadPool)
-        => new(this, call, terms, BecomeRecentAsync(call, terms, resumeOn));
+    public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ResumeOn resumeOn = ResumeOn.ThreadPool)
+        => new(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn));
 
     /// <summary>Returns the state to read from once this node is as recent as the read requires.</summary>
     /// <param name="refusal">Why this node did not become so recent.</param>
-    public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints terms, RefusalReason refusal)
+    public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints constraints, RefusalReason refusal)
     {
-        if (!terms.IsStale && refusal == RefusalReason.None)
+        if (!constraints.IsStale && refusal == RefusalReason.None)
         {
             permissions.NoteCaughtUp();
         }
 
         long revision = View?.Revision ?? 0;
-        return refusal == RefusalReason.TimedOut && terms.MinRevision > revision
+        return refusal == RefusalReason.TimedOut && constraints.MinRevision > revision
             ? ReadOutcome.Refused(new Problem(ProblemType.Timeout,
-                $"This node did not reach revision {terms.MinRevision} in time; it is at {revision}. Ask another node, or try again."))
-            : Outcomes.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, terms);
+                $"This node did not reach revision {constraints.MinRevision} in time; it is at {revision}. Ask another node, or try again."))
+            : Outcomes.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, constraints);
     }
 
     /// <summary>False if the caller has lost the permission to read a range, such as in the middle of a long response.</summary>
@@ -88,7 +88,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes > 0, resumeOn), audit: call.Audit);
     }
 
-    /// <summary>Carries out a transaction, or refuses it. One that only reads is answered by a read, without an entry in the log. The caller
+    /// <summary>Carries out a transaction, or refuses it. One that only reads is served by a read, without an entry in the log. The caller
     /// must dispose of the outcome.</summary>
     /// <param name="isStale">True if such a read need not be linearizable.</param>
     /// <param name="uncountedBytes">How much of its encoding does not count towards <see cref="CheckTransactionAsync"/>.</param>
@@ -132,13 +132,13 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <returns>Null if it is not too long.</returns>
     public async ValueTask<Problem?> CheckTransactionAsync(long bytes)
     {
-        if (bytes <= TransactionBytes || await CheckValueAsync(bytes - TransactionRoomBytes) is not { } refused)
+        if (bytes <= TransactionBytes || await CheckValueAsync(bytes - TransactionOverheadBytes) is not { } refused)
         {
             return null;
         }
 
         return refused.Type != ProblemType.ValueTooLarge ? refused : new Problem(ProblemType.ValueTooLarge,
-            $"The transaction is longer than {Math.Max(TransactionBytes, MaxValueBytes + TransactionRoomBytes)} bytes. Split it.");
+            $"The transaction is longer than {Math.Max(TransactionBytes, MaxValueBytes + TransactionOverheadBytes)} bytes. Split it.");
     }
 
     /// <summary>Changes the cluster's settings and reads them back.</summary>
@@ -225,7 +225,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
-    /// <summary>Proposes a command, unless a member could not read it, or this node has no room for it.</summary>
+    /// <summary>Proposes a command, unless a member could not read it, or this node has no space for it.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
         View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
 
@@ -249,12 +249,12 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <summary>Proposes a command, unless it has values and is beyond this node's quota.</summary>
     private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
         hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
-            ? ProposeIfRoomAsync(call, command) : ProposeAsync(call, command, resumeOn);
+            ? ProposeIfItFitsAsync(call, command) : ProposeAsync(call, command, resumeOn);
 
-    private async ValueTask<WriteOutcome> ProposeIfRoomAsync(ServiceCall call, ReadOnlyMemory<byte> command) => await quota.EnforceAsync(command.Length)
+    private async ValueTask<WriteOutcome> ProposeIfItFitsAsync(ServiceCall call, ReadOnlyMemory<byte> command) => await quota.EnforceAsync(command.Length)
         ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default) : await ProposeAsync(call, command, ResumeOn.ThreadPool);
 
-    /// <summary>Proposes a command for a caller. The state machine checks their rights when it applies the command.</summary>
+    /// <summary>Proposes a command for a caller. The state machine checks their permissions when it applies the command.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ResumeOn resumeOn)
     {
         ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
@@ -274,7 +274,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
     }
 
-    /// <summary>Keeps out of the log what the caller may not do. This node may not know of a new right yet, so it asks the cluster first.</summary>
+    /// <summary>Keeps out of the log what the caller may not do. This node may not know of a new permission yet, so it asks the cluster first.</summary>
     private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCall call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
     {
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
@@ -289,11 +289,11 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <summary>When a call times out, on the node's clock in milliseconds.</summary>
     public long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
 
-    private ValueTask<RefusalReason> BecomeRecentAsync(in ServiceCall call, in ReadConstraints terms, ResumeOn resumeOn)
+    private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCall call, in ReadConstraints constraints, ResumeOn resumeOn)
     {
-        return terms.MinRevision > (View?.Revision ?? 0)
-            ? WaitForRevisionAsync(terms.MinRevision, terms.IsStale, DeadlineOf(call))
-            : terms.IsStale ? ValueTask.FromResult(RefusalReason.None) : Replica.ConfirmReadAsync(DeadlineOf(call), resumeOn, call.WaitsForLeader);
+        return constraints.MinRevision > (View?.Revision ?? 0)
+            ? WaitForRevisionAsync(constraints.MinRevision, constraints.IsStale, DeadlineOf(call))
+            : constraints.IsStale ? ValueTask.FromResult(RefusalReason.None) : Replica.ConfirmReadAsync(DeadlineOf(call), resumeOn, call.WaitsForLeader);
     }
 
     private async ValueTask<RefusalReason> WaitForRevisionAsync(long revision, bool isStale, long deadlineMs)
@@ -309,28 +309,28 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         return new Problem(ProblemType.ValueTooLarge, $"The value is longer than {max} bytes ({limit}).");
     }
 
-    private ReadOutcome TakeView(in ServiceCall call, in ReadConstraints terms)
+    private ReadOutcome TakeView(in ServiceCall call, in ReadConstraints constraints)
     {
         long stalenessMs = -1;
-        if (terms.IsStale)
+        if (constraints.IsStale)
         {
-            // Take the time before the view, so that the view is at least as fresh as the answer says.
+            // Take the time before the view, so that the view is at least as fresh as the response says.
             long freshAsOfMs = Replica.Status.FreshAsOfMs;
             stalenessMs = freshAsOfMs < 0 ? ReadOutcome.UnknownAge : Math.Max(0, host.Clock.NowMs - freshAsOfMs);
         }
 
-        KvReader? reader = terms.ReadsKeys ? Replica.OpenReader() : null;
-        KvView? view = terms.ReadsKeys ? reader?.View : View;
-        Problem? problem = terms.IsStale && permissions.CheckCaughtUp() is { } unknown ? unknown
-            : terms.MaxStalenessMs is { } maxMs && stalenessMs > maxMs ? TooStale(stalenessMs, maxMs)
+        KvReader? reader = constraints.ReadsKeys ? Replica.OpenReader() : null;
+        KvView? view = constraints.ReadsKeys ? reader?.View : View;
+        Problem? problem = constraints.IsStale && permissions.CheckCaughtUp() is { } unknown ? unknown
+            : constraints.MaxStalenessMs is { } maxMs && stalenessMs > maxMs ? TooStale(stalenessMs, maxMs)
             : view is null ? Outcomes.Loading()
-            : terms.Revision is { } revision ? (terms.Continues ? CheckContinued(view, revision, terms.IsStale) : CheckPast(view, revision, terms.IsStale))
+            : constraints.Revision is { } revision ? (constraints.Continues ? CheckContinued(view, revision, constraints.IsStale) : CheckPast(view, revision, constraints.IsStale))
             : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null))
         {
-            AccountPermissions rights = rules.PermissionsOf(call.Caller.Account);
+            AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
             problem = Permissions.Check(call, rules) ?? problem;
-            view = view.For(call.Audit?.Telling(rights, view.Revision) ?? rights);
+            view = view.For(call.Audit?.Telling(granted, view.Revision) ?? granted);
             reader?.Restrict(view);
         }
 

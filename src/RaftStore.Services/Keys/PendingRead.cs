@@ -12,19 +12,19 @@ internal readonly struct PendingRead
     private readonly KvService? _store;
     private readonly Problem? _refused;
     private readonly ServiceCall _call;
-    private readonly ReadConstraints _terms;
+    private readonly ReadConstraints _constraints;
     private readonly ValueTask<RefusalReason> _recent;
 
     /// <summary>A read that waits until this node is recent enough.</summary>
     /// <param name="store">Has the state to read from.</param>
     /// <param name="call">Who reads.</param>
-    /// <param name="terms">How recent the state must be.</param>
+    /// <param name="constraints">How recent the state must be.</param>
     /// <param name="recent">Completes when this node is that recent, or cannot be.</param>
-    public PendingRead(KvService store, in ServiceCall call, in ReadConstraints terms, ValueTask<RefusalReason> recent)
+    public PendingRead(KvService store, in ServiceCall call, in ReadConstraints constraints, ValueTask<RefusalReason> recent)
     {
         _store = store;
         _call = call;
-        _terms = terms;
+        _constraints = constraints;
         _recent = recent;
     }
 
@@ -48,7 +48,7 @@ internal readonly struct PendingRead
 #pragma warning disable VSTHRD002 // This is the awaiter: "await" calls it when there is a result.
             RefusalReason refusal = _read._recent.GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002
-            return _read._refused is { } refused ? ReadOutcome.Refused(refused) : _read._store!.EndRead(_read._call, _read._terms, refusal);
+            return _read._refused is { } refused ? ReadOutcome.Refused(refused) : _read._store!.EndRead(_read._call, _read._constraints, refusal);
         }
 
         /// <inheritdoc/>

@@ -23,7 +23,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
     {
         if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
         {
-            // This node may not know the lease yet, or a new right.
+            // This node may not know the lease yet, or a new permission.
             Problem? refused = Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
                 ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
 
@@ -36,7 +36,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
 
         if (call.Guard is null)
         {
-            // Rights are checked above and not by the state machine, so that one entry can renew the leases of many callers.
+            // Permissions are checked above and not by the state machine, so that one entry can renew the leases of many callers.
             return await _renewals.RenewAsync(id);
         }
 
@@ -46,9 +46,9 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
 
     private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {
-        AccountPermissions rights = caller.RightsBy(view.Table<AuthView>());
-        return !rights.IsAuthenticated ? Permissions.LoginEnded()
+        AccountPermissions granted = caller.RightsBy(view.Table<AuthView>());
+        return !granted.IsAuthenticated ? Permissions.LoginEnded()
             : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
-            : lease.MayBeControlledBy(caller.Account, rights, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
+            : lease.MayBeControlledBy(caller.Account, granted, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
     }
 }

@@ -2,8 +2,8 @@ using System.Threading.RateLimiting;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Allows so many bytes a second. Nobody knows beforehand how long a request or an answer will be, so it takes any number, and allows nothing more
-/// until that is made up for. With 0 bytes one can ask whether it is.</summary>
+/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so it grants any number, then nothing until the debt is paid
+/// off. Acquiring 0 bytes tests for a debt.</summary>
 internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
 {
     private readonly Lock _gate = new();
@@ -37,7 +37,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
             _countedMs = _used == 0 ? Environment.TickCount64 : _countedMs;
             bool isAllowed = _used < bytesPerSecond;
             _used += permitCount;
-            return isAllowed ? Answer.Yes : Answer.No;
+            return isAllowed ? Lease.Acquired : Lease.Denied;
         }
     }
 
@@ -54,10 +54,10 @@ internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
         }
     }
 
-    private sealed class Answer(bool isAcquired) : RateLimitLease
+    private sealed class Lease(bool isAcquired) : RateLimitLease
     {
-        public static readonly Answer Yes = new(true);
-        public static readonly Answer No = new(false);
+        public static readonly Lease Acquired = new(true);
+        public static readonly Lease Denied = new(false);
 
         public override bool IsAcquired => isAcquired;
 

@@ -3,7 +3,7 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Whom a limit counts: an account, or the address of somebody without one.</summary>
+/// <summary>The key of a per-client limit: an account, or the address of an unauthenticated client.</summary>
 /// <param name="Account">The number of the account; 0 for none.</param>
 /// <param name="Address">The address; null for an account, which may use several.</param>
 internal readonly record struct ClientId(long Account, IPAddress? Address)

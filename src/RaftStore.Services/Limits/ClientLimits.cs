@@ -4,20 +4,20 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>What one client may take of this node, so that others get their share. The limiters forget idle clients by themselves.</summary>
+/// <summary>Per-client limits on requests, bytes, connections and watches. The limiters forget idle clients by themselves.</summary>
 internal sealed class ClientLimits(ServerSettings settings) : IDisposable
 {
     /// <summary>Tokens are added this often, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
 
     /// <summary>An HTTP/2 stream whose body never ends takes about 6 KiB for 5 to 15 s, even if it is refused. So this is 45 MiB at most.</summary>
-    private const int StrangerStreamsPerSecond = 500;
+    private const int UnauthenticatedStreamsPerSecond = 500;
 
     private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
     private readonly PartitionedRateLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit));
     private readonly PartitionedRateLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
     private readonly PartitionedRateLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
-    private readonly PartitionedRateLimiter<ClientId> _strangers = Make(StrangerStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
+    private readonly PartitionedRateLimiter<ClientId> _unauthenticated = Make(UnauthenticatedStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
 
     /// <summary>True if the bytes of each connection must be counted.</summary>
     public bool CountsBytes => _bytes is not null;
@@ -29,7 +29,7 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
         _bytes?.Dispose();
         _connections?.Dispose();
         _watches?.Dispose();
-        _strangers.Dispose();
+        _unauthenticated.Dispose();
     }
 
     /// <summary>Counts a request.</summary>
@@ -45,9 +45,9 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
             ? null : new Problem(ProblemType.RateLimited, "This client sends more requests per second than --rate-limit allows. Slow down.");
     }
 
-    /// <summary>Counts an HTTP/2 stream of somebody who has not shown who they are.</summary>
-    /// <returns>False if their address opens too many.</returns>
-    public bool TakeStrangerStream(ClientId client) => Has(_strangers, client, permits: 1);
+    /// <summary>Counts an HTTP/2 stream of an unauthenticated client.</summary>
+    /// <returns>False if its address opens too many.</returns>
+    public bool TakeStrangerStream(ClientId client) => Has(_unauthenticated, client, permits: 1);
 
     /// <summary>Counts what a client has sent or received. It may be more than the client had left; then it must wait until that is made up for.</summary>
     public void CountBytes(ClientId client, long bytes)

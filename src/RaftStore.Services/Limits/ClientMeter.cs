@@ -2,13 +2,13 @@ using System.Buffers;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Counts the bytes of one connection, for whoever uses it.</summary>
+/// <summary>Counts the bytes of one connection, for its client.</summary>
 internal sealed class ClientMeter(ClientLimits limits, ClientId client)
 {
     private long _unread;
     private ReadOnlySequence<byte> _last;
 
-    /// <summary>Who pays: the address that has connected, and then whoever has shown who they are.</summary>
+    /// <summary>The client that is charged: first the connection's address, later the authenticated account.</summary>
     public ClientId Client { get; set; } = client;
 
     /// <summary>Counts bytes that were sent.</summary>

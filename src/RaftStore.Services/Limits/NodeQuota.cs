@@ -20,7 +20,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
     /// <summary>True if the store as this node knows it, and that many more bytes, are beyond the quota.</summary>
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
 
-    /// <summary>Checks <see cref="IsExceeded"/> again on the newest state, since somebody may just have made room, and makes a full store read-only.</summary>
+    /// <summary>Checks <see cref="IsExceeded"/> again on the newest state, since keys may just have been deleted, and makes a full store read-only.</summary>
     /// <returns>True if this node must refuse the bytes. False if they may fit, or if the store is read-only: then the state machine decides, which knows
     /// the branch that a transaction takes, and whether a write is a repetition.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
@@ -32,13 +32,13 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
             return false;
         }
 
-        // One value that is far too long must not stop everybody's writes.
+        // One value that is far too long must not stop all writes.
         if (!new QuotaUse(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {
             return true;
         }
 
-        StartupLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
+        NodeLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
         ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
         return (await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
     }

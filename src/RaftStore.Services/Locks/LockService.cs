@@ -8,14 +8,14 @@ using RaftStore.Services.Leases;
 
 namespace RaftStore.Services.Locks;
 
-/// <summary>Takes locks for callers, and waits in the queue for them. Any thread.</summary>
+/// <summary>Takes locks for callers, and waits in the queue for them. Thread-safe.</summary>
 internal sealed class LockService(NodeHost host, KvService store, LeaseService leases, Permissions permissions)
 {
-    /// <summary>How often the next in the queue looks whether the lock is free, in milliseconds.</summary>
-    private const int NextLooksMs = 5;
+    /// <summary>How often the first waiter checks whether the lock is free, in milliseconds.</summary>
+    private const int NextPollMs = 5;
 
-    /// <summary>How often the others look.</summary>
-    private const int OthersLookMs = 250;
+    /// <summary>How often the other waiters check, in milliseconds.</summary>
+    private const int OthersPollMs = 250;
 
     /// <summary>Takes a lock.</summary>
     /// <param name="request">What to take; this method decides about ticket and waiting.</param>
@@ -68,7 +68,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             long? waited = await WaitAsync(call, claim, request.TtlMs, endMs, end.Token);
             if (!MayTakeLock(call.Caller, request.Name))
             {
-                // They have lost the right while they waited.
+                // The caller lost the permission while it waited.
                 await LeaveAsync(call, claim, new CancellationToken(canceled: true));
                 return (null, Permissions.Refuse(isKnown: true));
             }
@@ -82,7 +82,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         }
     }
 
-    /// <summary>Gives a lock back.</summary>
+    /// <summary>Releases a lock.</summary>
     /// <returns>Why not, or null.</returns>
     public async ValueTask<Problem?> ReleaseAsync(ServiceCall call, string name, long token)
     {
@@ -107,10 +107,10 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     };
 
     /// <summary>Leaves the queue after a wait that has ended.</summary>
-    /// <returns>The claim if it has got the lock at the last moment; otherwise the error to answer with.</returns>
+    /// <returns>The claim if it has got the lock at the last moment; otherwise the error to return.</returns>
     private async ValueTask<(LockClaim? Claim, Problem? Problem)> LeaveAsync(ServiceCall call, LockClaim claim, CancellationToken end)
     {
-        // Somebody who has lost the right to the lock must leave its queue, too.
+        // A caller that has lost the permission for the lock must leave its queue, too.
         ChangeOutcome left = await store.WriteAsync(
             call with { Caller = Caller.Cluster }, new LeaveLockCommand(claim.Lease, claim.Ticket, Releases: end.IsCancellationRequested));
         if (left.Problem is not null)
@@ -153,13 +153,13 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 renewMs = host.Clock.NowMs + (ttlMs / 3);
             }
 
-            await Task.Delay(locks?.IsNext(claim) == true ? NextLooksMs : OthersLookMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(locks?.IsNext(claim) == true ? NextPollMs : OthersPollMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return 0;
     }
 
-    /// <summary>Whether somebody may hold a lock, by the newest rules that this node knows.</summary>
+    /// <summary>Whether a caller may hold a lock, by the newest rules that this node knows.</summary>
     private bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
         || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.PermissionsOf(caller.Account));
 }

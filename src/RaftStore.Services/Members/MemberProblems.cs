@@ -5,7 +5,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Members;
 
-/// <summary>The error answers for a change of members, or a transfer, that was not carried out.</summary>
+/// <summary>The error responses for a change of members, or a transfer, that was not carried out.</summary>
 internal static class MemberProblems
 {
     /// <summary>Null if the change is done.</summary>

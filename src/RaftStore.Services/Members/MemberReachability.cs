@@ -8,25 +8,25 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Members;
 
-/// <summary>Checks who answers at a member's peer address before the members are changed. With a mistyped address, a member would never catch up,
+/// <summary>Checks which node is at a member's peer address before the members are changed. With a mistyped address, a member would never catch up,
 /// or another node would be dialled forever.</summary>
 internal sealed class MemberReachability(NodeHost host)
 {
-    /// <summary>Time limit for the whole check, in milliseconds; the request that needs it has a few seconds.</summary>
+    /// <summary>Timeout for the whole check, in milliseconds; the request that needs it has a few seconds.</summary>
     private const int TimeoutMs = 2000;
 
-    /// <summary>Checks a new member: it must answer, and must have no data yet.</summary>
+    /// <summary>Checks a new member: it must respond, and must have no data yet.</summary>
     public async ValueTask<Problem?> CheckNewAsync(NewMember added)
     {
         PeerProbe probe = await host.ProbeAsync(added.Peer, TimeoutMs);
-        return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Trouble)
+        return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Error)
             : WaitsForThisCluster(found, added) ? NameTaken(added)
-            : JudgeNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)
+            : EvaluateNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)
             : null;
     }
 
     /// <summary>Checks a member that is to replace <paramref name="replaced"/>, which must be dead. The new one may be started later, because the cluster
-    /// refuses it while the old member has its name. If something answers already, it must be the new member.</summary>
+    /// refuses it while the old member has its name. If something responds already, it must be the new member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
@@ -39,10 +39,10 @@ internal sealed class MemberReachability(NodeHost host)
 
         PeerProbe probe = await asking;
         return probe.Node is null || WaitsForThisCluster(probe.Node, added)
-            ? null : Refusal(JudgeNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
+            ? null : Refusal(EvaluateNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
     }
 
-    /// <summary>Checks a member's new address. The member may be down, but no other node may answer there.</summary>
+    /// <summary>Checks a member's new address. The member may be down, but no other node may respond there.</summary>
     public async ValueTask<Problem?> CheckMovedAsync(NodeId member, string peer)
     {
         PeerProbe probe = await host.ProbeAsync(peer, TimeoutMs);
@@ -50,7 +50,7 @@ internal sealed class MemberReachability(NodeHost host)
     }
 
     /// <summary>Why that node cannot join, as the end of a sentence; null if it can.</summary>
-    public static string? JudgeNew(PeerInfo found, string name, ulong instance, ClusterId cluster) => found switch
+    public static string? EvaluateNew(PeerInfo found, string name, ulong instance, ClusterId cluster) => found switch
     {
         _ when found.Name != name => Describe(found),
         { Stage: NodeStage.Formed } when found.Cluster == cluster => $"{name} answers and still has its old data. Start it with an empty data directory",
@@ -75,9 +75,9 @@ internal sealed class MemberReachability(NodeHost host)
         ? $"{name} is alive: stop it first. ?force=true replaces it anyway."
         : $"{name} is alive, and the new member needs its data. Leave it running, and use ?force=true with another address.");
 
-    private static Problem Unreachable(NewMember added, string trouble) => new(
+    private static Problem Unreachable(NewMember added, string error) => new(
         ProblemType.MemberUnreachable,
-        $"No node answers at {added.Peer} ({trouble.TrimEnd('.')}). Start {added.Name} with --join, or correct the address.");
+        $"No node answers at {added.Peer} ({error.TrimEnd('.')}). Start {added.Name} with --join, or correct the address.");
 
     private static Problem? Refusal(string? reason, string peer) => reason is null
         ? null
@@ -87,7 +87,7 @@ internal sealed class MemberReachability(NodeHost host)
         ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) answers"
         : $"{found.Name} answers";
 
-    /// <summary>True for a founder whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
+    /// <summary>True for an initial member whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
     private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } founders }
         && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
             && host.StartedReplica.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);

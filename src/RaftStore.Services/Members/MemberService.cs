@@ -11,7 +11,6 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Members;
 
 /// <summary>A member to add.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Peer">Its peer address: host:port.</param>
 /// <param name="Client">Its client URL; null or empty if unknown.</param>
 /// <param name="AutoPromote">True to give it a vote as soon as it keeps up.</param>
@@ -19,7 +18,7 @@ namespace RaftStore.Services.Members;
 internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance);
 
 /// <summary>The result of a change of members.</summary>
-/// <param name="Outcome">The leader's answer.</param>
+/// <param name="Outcome">The leader's response.</param>
 /// <param name="Members">The members after the change.</param>
 /// <param name="Problem">Why it was not done, or may not have been; null if it is done.</param>
 internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem);
@@ -28,7 +27,7 @@ internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuratio
 /// cluster.</summary>
 internal sealed class MemberService(NodeHost host, Permissions permissions, ServerSettings settings)
 {
-    /// <summary>How long an answer waits for a repair, before it reports progress instead: well below a client's timeout.</summary>
+    /// <summary>How long a response waits for a repair, before it reports progress instead: well below a client's timeout.</summary>
     private const int RepairWaitMs = 2000;
 
     private readonly MemberReachability _reachability = new(host);
@@ -56,7 +55,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
 
     /// <summary>Adds a member as a learner.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>
-    /// <param name="force">True to add it even if it does not answer, or another node does.</param>
+    /// <param name="force">True to add it even if it does not respond, or another node does.</param>
     public ValueTask<MemberOutcome> AddAsync(ServiceCall call, NewMember added, NodeId replaces, bool force)
     {
         Configuration members = Members;
@@ -74,18 +73,18 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
     }
 
     /// <summary>Changes a member's addresses. Null keeps one as it is.</summary>
-    /// <param name="force">True to do so even if another node answers there.</param>
+    /// <param name="force">True to do so even if another node responds there.</param>
     public ValueTask<MemberOutcome> MoveAsync(ServiceCall call, NodeId id, string? peer, string? client, bool force)
         => ChangeAsync(call, new UpdateMember(id, peer, client, Instance: null), force || peer is null ? null : () => _reachability.CheckMovedAsync(id, peer));
 
     /// <summary>Removes a member.</summary>
-    /// <param name="force">True to do so even if too few of the remaining voters answer.</param>
+    /// <param name="force">True to do so even if too few of the remaining voters respond.</param>
     public ValueTask<MemberOutcome> RemoveAsync(ServiceCall call, NodeId id, bool force) => ChangeAsync(call, new RemoveMember(id, force));
 
     /// <summary>Gives a learner a vote.</summary>
     public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new PromoteLearner(id));
 
-    /// <summary>Repairs a quarantined member's state. A repair that outlasts the answer continues in the background.</summary>
+    /// <summary>Repairs a quarantined member's state. A repair that outlasts the response continues in the background.</summary>
     /// <param name="trusts">True to declare its own state correct, unless a majority disagrees.</param>
     public async ValueTask<MemberOutcome> RepairAsync(ServiceCall call, NodeId id, bool trusts)
     {
@@ -114,7 +113,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
         return new MemberOutcome(outcome, members, MemberProblems.Of(outcome, members));
     }
 
-    /// <summary>Whether the request repeats one that was already carried out, so that the answer is the existing member. A node may ask again after a
+    /// <summary>Whether the request repeats one that was already carried out, so that the response is the existing member. A node may ask again after a
     /// restart, or after an operator added it. An operator may ask again for a replacement that has not started yet.</summary>
     private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
     {

@@ -5,7 +5,7 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Services.Memory;
 
-/// <summary>Where a node's memory is, in bytes. The parts are estimates; what they leave of <paramref name="ResidentBytes"/> is the program itself, its
+/// <summary>A node's memory use, in bytes. The parts are estimates; what they leave of <paramref name="ResidentBytes"/> is the program itself, its
 /// buffers, and garbage.</summary>
 /// <param name="ResidentBytes">The whole process.</param>
 /// <param name="LimitBytes">Its budget.</param>
@@ -15,7 +15,7 @@ internal sealed record MemoryUsage(long ResidentBytes, long LimitBytes, (string 
 /// <summary>Measures the node's memory for the status and the metrics.</summary>
 internal sealed class MemoryService(NodeHost host, WatchService watches)
 {
-    /// <summary>Says where the node's memory is.</summary>
+    /// <summary>Measures the node's memory by part.</summary>
     /// <param name="bodyBytes">Bodies of HTTP requests that are arriving.</param>
     public MemoryUsage Measure(long bodyBytes)
     {

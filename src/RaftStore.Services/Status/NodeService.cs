@@ -86,7 +86,8 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Counters for metrics. Needs <see cref="IsStarted"/>.</summary>
     public NodeCounters Counters => host.StartedReplica.Counters;
 
-    /// <summary>The latest applied state, for revisions, sizes and hashes; null before the start and while a snapshot loads. It checks no permissions.</summary>
+    /// <summary>The latest applied state, for revisions, sizes and hashes; null before the start and while a snapshot loads. It checks no
+    /// permissions.</summary>
     public KvView? View => host.Replica?.View;
 
     /// <summary>Waits until this node has applied everything that the cluster has committed. Needs <see cref="IsStarted"/>.</summary>

@@ -4,8 +4,7 @@ using RaftStore.Node.Watches;
 namespace RaftStore.Services.Watches;
 
 /// <summary>The watches with one query. It keeps a message until all of them have read it, so that each change is looked up and encoded once, however many
-/// watches report it. A watch that falls too far behind reads history. Any thread may use it.</summary>
-/// <param name="query">The query.</param>
+/// watches report it. A watch that falls too far behind reads history. Thread-safe.</summary>
 /// <param name="after">The group has every later message.</param>
 internal sealed class WatchGroup(WatchQuery query, long after)
 {

@@ -9,18 +9,17 @@ namespace RaftStore.Services.Watches;
 /// <summary>Why a node's watches get no changes.</summary>
 internal enum WatchStall
 {
-    /// <summary>They do.</summary>
+    /// <summary>The watches get their changes.</summary>
     None,
 
     /// <summary>The node has no leader.</summary>
     NoLeader,
 
-    /// <summary>It has one, but does not keep up: its disk hangs, or its state is wrong.</summary>
+    /// <summary>The node has a leader, but does not keep up: its disk hangs, or its state is wrong.</summary>
     Behind,
 }
 
-/// <summary>Reads each new change of the store while there are watches, and passes it to the groups that watch its key. Any thread may use it.</summary>
-/// <param name="host">The node.</param>
+/// <summary>Reads each new change of the store while there are watches, and passes it to the groups that watch its key. Thread-safe.</summary>
 /// <param name="maxStalenessMs">Watches stall once the node's state may be older than this.</param>
 internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 {
@@ -30,20 +29,20 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>How long it waits before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
-    /// <summary>For each time that it has told this many watches of a change, it gathers changes for one millisecond. To wake a watch and send to it
+    /// <summary>For every this many watches that it has notified, the hub batches changes for one millisecond. To wake a watch and send to it
     /// takes about 20 µs, and further changes cost little more. So even a thousand watches of busy keys take only a tenth of a processor.</summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>How long it gathers changes at most, in milliseconds.</summary>
     private const int MaxGatherMs = 250;
 
-    /// <summary>With at most this many watches, a lone revision is handed out on the pump's thread. That saves two thread switches.</summary>
-    private const int MaxWatchesOnPump = 64;
+    /// <summary>With at most this many watches, a single revision is dispatched on the event loop. That saves two thread switches.</summary>
+    private const int MaxInlineWatches = 64;
 
-    /// <summary>That revision may have this many changes.</summary>
-    private const int MaxChangesOnPump = 8;
+    /// <summary>The most changes of a revision that is dispatched on the event loop.</summary>
+    private const int MaxInlineChanges = 8;
 
-    /// <summary>Whoever holds it may use the index and the lists below, and let watches join and leave.</summary>
+    /// <summary>Guards the index and the lists below, and the joining and leaving of watches.</summary>
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
     private readonly List<WatchGroup> _found = [];
@@ -55,10 +54,11 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>The groups with more unread messages than they are guaranteed, in the order in which they fell behind.</summary>
     private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
 
-    /// <summary>How much they may have together, in bytes. So a burst of large values does not send a watch to history, which may be compacted.</summary>
+    /// <summary>How much unread data those groups may have together, in bytes. So a burst of large values does not send a watch to history, which may be
+    /// compacted.</summary>
     private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
 
-    /// <summary>At least what they have.</summary>
+    /// <summary>An upper bound of those groups' unread bytes.</summary>
     private long _backlogBytes;
     private long _openRevision;
     private long _openBytes;
@@ -158,7 +158,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Waits for a new revision and hands out its changes.</summary>
+    /// <summary>Waits for a new revision and dispatches its changes.</summary>
     /// <returns>False if there are no more watches, or the node is stopping.</returns>
     private async Task<bool> FollowOnceAsync(Replica replica)
     {
@@ -167,8 +167,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         {
             await Task.Delay(RetryMs);
         }
-        else if (replica.View?.Revision > Seen + 1 || replica.View?.ChangeCount - _unseen?.View.ChangeCount > MaxChangesOnPump
-            || Volatile.Read(ref _watches) > MaxWatchesOnPump)
+        else if (replica.View?.Revision > Seen + 1 || replica.View?.ChangeCount - _unseen?.View.ChangeCount > MaxInlineChanges
+            || Volatile.Read(ref _watches) > MaxInlineWatches)
         {
             await Task.Yield();
         }

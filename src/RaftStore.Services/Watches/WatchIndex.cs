@@ -2,7 +2,7 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>Finds the groups that a change concerns, in O(log n) for each that it finds. One thread at a time.</summary>
+/// <summary>Finds the groups that a change concerns, in O(log n) for each that it finds. Not thread-safe.</summary>
 /// <remarks>An interval tree: groups are ordered by the start of their keys, and each node knows the furthest end below it. Random priorities keep it
 /// balanced (a treap), whatever clients ask for.</remarks>
 internal sealed class WatchIndex
@@ -41,7 +41,7 @@ internal sealed class WatchIndex
     /// <summary>Finds the groups whose keys include this one.</summary>
     public void Find(ReadOnlySpan<byte> key, List<WatchGroup> into) => Find(_root, key, into);
 
-    /// <summary>Does something with every group.</summary>
+    /// <summary>Calls an action for every group.</summary>
     public void ForEach(Action<WatchGroup> action) => ForEach(_root, action);
 
     private static void Find(Node? node, ReadOnlySpan<byte> key, List<WatchGroup> into)

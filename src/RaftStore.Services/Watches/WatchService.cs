@@ -29,11 +29,11 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
         }
 
         AuthView rules = view.Table<AuthView>();
-        AccountPermissions rights = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.RightsBy(rules);
-        if (!view.MayRead(query.Keys) || !rights.IsAuthenticated)
+        AccountPermissions granted = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.RightsBy(rules);
+        if (!view.MayRead(query.Keys) || !granted.IsAuthenticated)
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);
-            throw new AccessDeniedException(rights.IsAuthenticated);
+            throw new AccessDeniedException(granted.IsAuthenticated);
         }
 
         call.Audit?.Write("ok");
@@ -47,8 +47,8 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
             });
         }
 
-        return limits.TakeWatch(ClientId.Of(call.Caller)) is { } place
-            ? (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, place), null)
+        return limits.TakeWatch(ClientId.Of(call.Caller)) is { } permit
+            ? (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, permit), null)
             : (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
     }
 }

@@ -20,7 +20,7 @@ internal sealed class WatchStream : IDisposable
     private readonly WatchHub _hub;
     private readonly WatchGroup _group;
     private readonly Caller _caller;
-    private readonly IDisposable _place;
+    private readonly IDisposable _watchPermit;
     private readonly LinkedListNode<WatchStream> _member;
     private readonly ITimer _timer;
     private readonly int _stallsAtStart;
@@ -38,12 +38,12 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Begins a watch.</summary>
     /// <param name="after">Reports the changes after this revision.</param>
     /// <param name="view">The node's latest state.</param>
-    /// <param name="caller">Who watches. They may read these keys now; the stream ends if they lose that right.</param>
-    /// <param name="place">What the watch takes of its client's limit.</param>
-    public WatchStream(NodeHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable place)
+    /// <param name="caller">The caller, which may read these keys now. The stream ends if it loses that permission.</param>
+    /// <param name="permit">The watch's permit from its client's limit.</param>
+    public WatchStream(NodeHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable permit)
     {
         _caller = caller;
-        _place = place;
+        _watchPermit = permit;
         _rules = view.Table<AuthView>();
         _host = host;
         _hub = hub;
@@ -83,12 +83,11 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Waits for changes.</summary>
     /// <param name="into">Receives the messages. None if there was no change for that long, or if the watch has ended (<see cref="ResumeAt"/>,
     /// <see cref="IsStalled"/>).</param>
-    /// <param name="patience">How long to wait.</param>
-    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <param name="timeout">How long to wait.</param>
     /// <exception cref="AccessDeniedException">The caller may no longer read these keys.</exception>
-    public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan patience, CancellationToken cancellationToken)
+    public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        long waitsUntilMs = _host.Clock.NowMs + (long)patience.TotalMilliseconds;
+        long waitsUntilMs = _host.Clock.NowMs + (long)timeout.TotalMilliseconds;
         Volatile.Write(ref _handled, Revision);
         ReleasePermit();
         while (!TryRead(into, out int retryMs, out long neededBytes))
@@ -116,7 +115,7 @@ internal sealed class WatchStream : IDisposable
                 using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
                 await Volatile.Read(ref _woken).Task;
 
-                // Before the next look: whatever happens after that look finds the new signal.
+                // Before the next read: whatever happens after that read finds the new signal.
                 Interlocked.Exchange(ref _woken, NewSignal());
             }
         }
@@ -130,7 +129,7 @@ internal sealed class WatchStream : IDisposable
         Signal(this);
     }
 
-    /// <summary>Cancels this wait and every later one. Any thread. It saves a caller with two tokens the memory for linking them.</summary>
+    /// <summary>Cancels this wait and every later one. Thread-safe. It saves a caller with two tokens the memory for linking them.</summary>
     public void Cancel()
     {
         Interlocked.Exchange(ref _isCancelled, true);
@@ -138,7 +137,7 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>True if the caller has handled everything that there is to report up to this revision. It has handled what <see cref="ReadAsync"/> returned
-    /// when it calls that again. Any thread.</summary>
+    /// when it calls that again. Thread-safe.</summary>
     public bool IsHandled(long upTo)
     {
         long handled = Volatile.Read(ref _handled);
@@ -151,7 +150,7 @@ internal sealed class WatchStream : IDisposable
         _hub.Leave(_group, _member);
         ReleasePermit();
         _timer.Dispose();
-        _place.Dispose();
+        _watchPermit.Dispose();
     }
 
     /// <summary>An entry makes at most one revision, so only a bump raises this.</summary>
@@ -162,7 +161,7 @@ internal sealed class WatchStream : IDisposable
     private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
 
     /// <summary>Reads what there is.</summary>
-    /// <param name="retryMs">If there is nothing: how long to wait at most before the next look.</param>
+    /// <param name="retryMs">If there is nothing: how long to wait at most before the next read.</param>
     /// <param name="neededBytes">If it must read history: the permit to wait for first. Otherwise 0.</param>
     /// <returns>False if there is nothing new.</returns>
     private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
@@ -232,7 +231,7 @@ internal sealed class WatchStream : IDisposable
         }
         catch (RevisionCompactedException)
         {
-            // The next look finds out what is left.
+            // The next read finds out what is left.
             into.Clear();
             neededBytes = 0;
         }
@@ -248,7 +247,7 @@ internal sealed class WatchStream : IDisposable
         _permit = null;
     }
 
-    /// <summary>Checks the caller's rights again if the rules have changed.</summary>
+    /// <summary>Checks the caller's permissions again if the rules have changed.</summary>
     /// <param name="view">A state at least as new as the changes to return; null if the node has none now.</param>
     private void CheckRights(KvView? view)
     {
@@ -262,10 +261,10 @@ internal sealed class WatchStream : IDisposable
             return;
         }
 
-        AccountPermissions rights = _caller.RightsBy(rules);
-        if (!rights.MayRead(Query.Keys))
+        AccountPermissions granted = _caller.RightsBy(rules);
+        if (!granted.MayRead(Query.Keys))
         {
-            throw new AccessDeniedException(rights.IsAuthenticated);
+            throw new AccessDeniedException(granted.IsAuthenticated);
         }
 
         _rules = rules;

@@ -61,7 +61,7 @@ internal static class RecoveryReport
 
         if (state.Skipped.Count == 0)
         {
-            WriteDoubts(output, state);
+            WriteUncertain(output, state);
         }
         else
         {
@@ -96,7 +96,7 @@ internal static class RecoveryReport
         }
     }
 
-    private static void WriteDoubts(TextWriter output, QuorumLossRecovery state)
+    private static void WriteUncertain(TextWriter output, QuorumLossRecovery state)
     {
         long doubtful = state.Last.Index - state.CommitIndex;
         if (doubtful == 1)

@@ -14,7 +14,7 @@ public sealed class ClientOutputTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
-    private readonly SlowClientLimiter _unread = new(maxPlaces: 8);
+    private readonly SlowClientLimiter _unread = new(maxPermits: 8);
 
     [Fact]
     public async Task Answer_Unread_HoldsAPlaceUntilRead()
@@ -64,7 +64,7 @@ public sealed class ClientOutputTests
     [Theory]
     [InlineData(256L << 20, 204)]
     [InlineData(64L << 30, 819)]
-    public void MaxPlaces_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, SlowClientLimiter.PlacesMaxFor(memoryBytes));
+    public void MaxPlaces_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, SlowClientLimiter.MaxPermitsFor(memoryBytes));
 
     /// <summary>A connection whose other end reads only when told to.</summary>
     private sealed class Client

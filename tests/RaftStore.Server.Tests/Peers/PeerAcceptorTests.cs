@@ -9,7 +9,7 @@ namespace RaftStore.Server.Tests.Peers;
 /// <summary>What strangers and damaged peers can do on the peer port: nothing.</summary>
 public sealed class PeerAcceptorTests
 {
-    private static readonly PeerLimits Hasty = PeerNodeHarness.Limits with { HelloTimeoutMs = 200 };
+    private static readonly PeerLimits Hasty = PeerNodeHarness.Limits with { AcceptTimeoutMs = 200 };
 
     [Fact]
     public void Port_HelloOfAMember_IsAcceptedAndFramesDelivered()
@@ -18,7 +18,7 @@ public sealed class PeerAcceptorTests
         using Socket socket = node.Connect();
 
         socket.Send(HandshakeFrames.Encode(node.HelloFrom(2, PeerChannel.Bulk)));
-        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
+        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadResponse(socket).Refusal);
         socket.Send(TestFrames.Make(100, 1));
 
         Eventually.True(() => node.Received.Count == 1, "the frame is delivered");
@@ -92,7 +92,7 @@ public sealed class PeerAcceptorTests
             [0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xFC, 0x03, 0x03, 0x00],
             TestFrames.Make(1000, 1),
             Announce(length: uint.MaxValue),
-            Announce(length: HandshakeFrames.MaxHelloBytes + 1),
+            Announce(length: HandshakeFrames.MaxRequestBytes + 1),
         ];
         foreach (byte[] stranger in strangers)
         {
@@ -124,7 +124,7 @@ public sealed class PeerAcceptorTests
 
         socket.Send([.. HandshakeFrames.Encode(hello), .. TestFrames.Make(64, 1)]);
 
-        Assert.Equal(refusal, PeerNodeHarness.ReadWelcome(socket).Refusal);
+        Assert.Equal(refusal, PeerNodeHarness.ReadResponse(socket).Refusal);
         Assert.True(PeerNodeHarness.IsClosedByOtherSide(socket));
         Eventually.True(() => node.Meter.Snapshot.HandshakesRefused == 1, "the refusal is counted");
         AssertUnchanged(node);
@@ -204,7 +204,7 @@ public sealed class PeerAcceptorTests
         using Socket socket = node.Connect();
         HandshakeRequest hello = node.HelloFrom(2, PeerChannel.Control) with { SenderId = 77, SenderName = "nobody", PeerAddress = "127.0.0.1:1" };
         socket.Send(HandshakeFrames.Encode(hello));
-        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
+        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadResponse(socket).Refusal);
         long beganMs = Environment.TickCount64;
 
         socket.Send((byte[])[.. Enumerable.Range(0, frames).SelectMany(i => TestFrames.Make(64, i))]);
@@ -265,7 +265,7 @@ public sealed class PeerAcceptorTests
     {
         Socket socket = node.Connect();
         socket.Send(HandshakeFrames.Encode(node.HelloFrom(2, channel)));
-        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadWelcome(socket).Refusal);
+        Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadResponse(socket).Refusal);
         return socket;
     }
 

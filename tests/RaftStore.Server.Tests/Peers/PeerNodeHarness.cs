@@ -151,7 +151,7 @@ internal sealed class PeerNodeHarness : IDisposable
     }
 
     /// <summary>Reads the answer to a hello.</summary>
-    public static HandshakeResponse ReadWelcome(Socket socket)
+    public static HandshakeResponse ReadResponse(Socket socket)
     {
         byte[] header = new byte[HandshakeFrames.HeaderBytes];
         Fill(socket, header);

@@ -51,7 +51,7 @@ public sealed class PeerTransportTests
     public void Member_WhoseRemovalIsOverwritten_StaysConnected()
     {
         using PeerNodeHarness node = PeerNodeHarness.Listen(
-            PeerNodeHarness.Members(3), 1, PeerNodeHarness.Limits with { FarewellMs = 200, FarewellLookMs = 20 });
+            PeerNodeHarness.Members(3), 1, PeerNodeHarness.Limits with { LingerMs = 200, LingerCheckMs = 20 });
         node.Dial();
 
         node.Transport.Follow(PeerNodeHarness.Members(1));
@@ -212,7 +212,7 @@ public sealed class PeerTransportTests
         for (int i = 0; i < 6; i++)
         {
             using Socket end = impostor.AcceptSocket();
-            HandshakeRequest hello = ReadHello(end);
+            HandshakeRequest hello = ReadRequest(end);
             end.Send(HandshakeFrames.Encode(new HandshakeResponse
             {
                 Version = 1,
@@ -257,12 +257,12 @@ public sealed class PeerTransportTests
     private static Socket WelcomeAndStopReading(TcpListener listener)
     {
         Socket end = listener.AcceptSocket();
-        HandshakeRequest hello = ReadHello(end);
+        HandshakeRequest hello = ReadRequest(end);
         end.Send(HandshakeFrames.Encode(new HandshakeResponse { Version = 1, ClusterId = hello.ClusterId, NodeId = hello.TargetId, Name = hello.TargetName }));
         return end;
     }
 
-    private static HandshakeRequest ReadHello(Socket end)
+    private static HandshakeRequest ReadRequest(Socket end)
     {
         end.ReceiveTimeout = 30_000;
         byte[] header = new byte[HandshakeFrames.HeaderBytes];

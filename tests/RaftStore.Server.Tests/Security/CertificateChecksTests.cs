@@ -41,7 +41,7 @@ public sealed class CertificateChecksTests : IDisposable
         TlsCredentials old = files.Current;
 
         _authority.Issue("node", host, onlyUsage: onlyUsage);
-        files.Look();
+        files.Reload();
 
         Assert.Equal(reason is not null, ReferenceEquals(old, files.Current));
         Assert.Contains(reason ?? host, _log.Lines.Last(), StringComparison.Ordinal);
@@ -56,10 +56,10 @@ public sealed class CertificateChecksTests : IDisposable
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
-        files.Look();
+        files.Reload();
         Assert.Contains("--peer-tls-ca", _log.Lines.Last(), StringComparison.Ordinal);
         File.AppendAllText(_authority.AuthorityPath, "\n" + File.ReadAllText(next.AuthorityPath));
-        files.Look();
+        files.Reload();
 
         Assert.Equal("next", files.Current.Certificate.TargetCertificate.GetNameInfo(X509NameType.SimpleName, forIssuer: true));
     }
@@ -75,7 +75,7 @@ public sealed class CertificateChecksTests : IDisposable
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
-        files.Look();
+        files.Reload();
 
         Assert.Contains("without the certificate of CN=second", _log.Lines.Last(), StringComparison.Ordinal);
     }

@@ -123,7 +123,7 @@ public sealed class ClientTlsTests : IDisposable
         TlsCredentials valid = files.Current;
 
         _authority.Issue("server", "localhost", isExpired: true);
-        files.Look();
+        files.Reload();
 
         Assert.Same(valid, files.Current);
     }

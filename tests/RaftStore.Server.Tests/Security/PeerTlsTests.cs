@@ -141,7 +141,7 @@ public sealed class PeerTlsTests : IDisposable
             List<int> sent = [];
 
             Of("n1").Dispose();
-            own.Look();
+            own.Reload();
             Eventually.True(() => SendSome() && Accepted() >= 6, "every channel is opened again");
 
             Eventually.True(() => two.Received.Count == sent.Count, "all frames have arrived");

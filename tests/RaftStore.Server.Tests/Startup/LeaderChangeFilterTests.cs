@@ -14,10 +14,10 @@ public sealed class LeaderChangeFilterTests
     {
         LeaderChangeFilter news = new(One, term: 1);
 
-        Assert.Equal(LeaderChange.None, news.Look(NodeId.None, term: 2, nowMs: 1000));
-        Assert.Equal(LeaderChange.None, news.Look(NodeId.None, term: 2, nowMs: 1100));
-        Assert.Equal(LeaderChange.Found, news.Look(Two, term: 2, nowMs: 1200));
-        Assert.Equal(LeaderChange.None, news.Look(Two, term: 2, nowMs: 9000));
+        Assert.Equal(LeaderChange.None, news.Check(NodeId.None, term: 2, nowMs: 1000));
+        Assert.Equal(LeaderChange.None, news.Check(NodeId.None, term: 2, nowMs: 1100));
+        Assert.Equal(LeaderChange.Found, news.Check(Two, term: 2, nowMs: 1200));
+        Assert.Equal(LeaderChange.None, news.Check(Two, term: 2, nowMs: 9000));
     }
 
     [Fact]
@@ -25,11 +25,11 @@ public sealed class LeaderChangeFilterTests
     {
         LeaderChangeFilter news = new(One, term: 1);
 
-        Assert.Equal(LeaderChange.None, news.Look(NodeId.None, term: 1, nowMs: 1000));
-        Assert.Equal(LeaderChange.Lost, news.Look(NodeId.None, term: 1, nowMs: 1000 + LeaderChangeFilter.ElectionMs));
-        Assert.Equal(LeaderChange.None, news.Look(NodeId.None, term: 7, nowMs: 60_000));
-        Assert.Equal(LeaderChange.Found, news.Look(One, term: 8, nowMs: 60_100));
-        Assert.Equal(LeaderChange.None, news.Look(NodeId.None, term: 8, nowMs: 60_200));
+        Assert.Equal(LeaderChange.None, news.Check(NodeId.None, term: 1, nowMs: 1000));
+        Assert.Equal(LeaderChange.Lost, news.Check(NodeId.None, term: 1, nowMs: 1000 + LeaderChangeFilter.ElectionMs));
+        Assert.Equal(LeaderChange.None, news.Check(NodeId.None, term: 7, nowMs: 60_000));
+        Assert.Equal(LeaderChange.Found, news.Check(One, term: 8, nowMs: 60_100));
+        Assert.Equal(LeaderChange.None, news.Check(NodeId.None, term: 8, nowMs: 60_200));
     }
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class LeaderChangeFilterTests
     {
         LeaderChangeFilter news = new(One, term: 1);
 
-        Assert.Equal(LeaderChange.Found, news.Look(One, term: 2, nowMs: 1000));
+        Assert.Equal(LeaderChange.Found, news.Check(One, term: 2, nowMs: 1000));
     }
 
     [Fact]
@@ -45,7 +45,7 @@ public sealed class LeaderChangeFilterTests
     {
         LeaderChangeFilter news = new(NodeId.None, term: 0);
 
-        Assert.Equal(LeaderChange.None, news.Look(NodeId.None, term: 0, nowMs: 60_000));
-        Assert.Equal(LeaderChange.Found, news.Look(One, term: 1, nowMs: 60_100));
+        Assert.Equal(LeaderChange.None, news.Check(NodeId.None, term: 0, nowMs: 60_000));
+        Assert.Equal(LeaderChange.Found, news.Check(One, term: 1, nowMs: 60_100));
     }
 }

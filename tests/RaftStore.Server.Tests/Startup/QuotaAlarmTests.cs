@@ -18,12 +18,12 @@ public sealed class QuotaAlarmTests
         Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
 
         Apply(store, PutCommand.Encode("a"u8, new byte[800 << 10]));
-        alarm.Look(store.Current);
+        alarm.Check(store.Current);
         Assert.False(QuotaUse.Of(store.Current, ownBytes: 0).IsNearlyFull);
         Apply(store, PutCommand.Encode("b"u8, new byte[130 << 10]));
         Assert.True(QuotaUse.Of(store.Current, ownBytes: 0).IsNearlyFull);
-        alarm.Look(store.Current);
-        alarm.Look(store.Current);
+        alarm.Check(store.Current);
+        alarm.Check(store.Current);
         Apply(store, DeleteCommand.Encode("a"u8));
         Apply(store, CompactCommand.Encode(store.Current.Revision));
         while (store.HistoryWait == HistoryWait.Entries)
@@ -31,7 +31,7 @@ public sealed class QuotaAlarmTests
             Apply(store, []);
         }
 
-        alarm.Look(store.Current);
+        alarm.Check(store.Current);
 
         Assert.Equal(["nearly full", "has room again"], log.Lines.Select(line => line.Contains("nearly full", StringComparison.Ordinal)
             ? "nearly full" : line.Contains("has room again", StringComparison.Ordinal) ? "has room again" : line));

@@ -4,7 +4,7 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Tests.Hosting;
 
-public sealed class ConnectionPlaceTests
+public sealed class ConnectionPermitsTests
 {
     [Fact]
     public void Place_OfAConnectionThatNeverEnds_IsGivenBack()
@@ -19,5 +19,5 @@ public sealed class ConnectionPlaceTests
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static void TakeAndForget(RateLimiter limit) => _ = new ConnectionPlace(limit.AttemptAcquire(), limit.AttemptAcquire());
+    private static void TakeAndForget(RateLimiter limit) => _ = new ConnectionPermits(limit.AttemptAcquire(), limit.AttemptAcquire());
 }

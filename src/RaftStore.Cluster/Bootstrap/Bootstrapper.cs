@@ -12,12 +12,13 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Gets this node into a cluster: it founds one with the nodes in a list, joins a running one, or finds out through DNS which of the two to do.
-/// Afterwards it keeps answering founders, and finds members that have moved.</summary>
-internal sealed class Admission : IDisposable
+/// <summary>Gets this node into a cluster: it bootstraps one with the nodes in a list, joins a running one, or decides between the two through DNS. Afterwards
+/// it keeps responding to initial members, and finds members that have moved.</summary>
+internal sealed class Bootstrapper : IDisposable
 {
-    /// <summary>How often an empty founder asks a formed cluster whether it is expected there, and how long it waits for an answer, in milliseconds.</summary>
-    private const int InquiryIntervalMs = 1000;
+    /// <summary>How often an initial member without data asks a running cluster whether it was added there, and the timeout of that probe, in
+    /// milliseconds.</summary>
+    private const int ProbeIntervalMs = 1000;
 
     private readonly ServerSettings _settings;
     private readonly DataDirectory _directory;
@@ -27,27 +28,25 @@ internal sealed class Admission : IDisposable
     private readonly ILogger _log;
     private readonly Action<NodeIdentity> _run;
     private readonly Action<Exception> _fail;
-    private readonly BootstrapState _course;
+    private readonly BootstrapState _state;
 
     /// <summary>Held during each step and during shutdown, so that nothing starts after the shutdown.</summary>
     private readonly Lock _gate = new();
     private readonly DiscoveryClient? _discovery;
-    private BootstrapClient? _formation;
+    private BootstrapClient? _bootstrap;
     private JoinClient? _join;
     private PeerTransport? _transport;
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
     /// <summary>Prepares everything, but does not connect yet.</summary>
-    /// <param name="settings">The server's settings.</param>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The identity in it; null if it is empty.</param>
-    /// <param name="founders">The list from <c>--cluster</c>, or this node alone.</param>
+    /// <param name="initialMembers">The list from <c>--cluster</c>, or this node alone.</param>
     /// <param name="network">What the peer connections need.</param>
-    /// <param name="log">Where to log.</param>
     /// <param name="run">Called with the durable identity once this node belongs to a cluster; it may block.</param>
     /// <param name="fail">Called if this node can never belong to one.</param>
-    public Admission(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration founders, PeerNetwork network, ILogger log,
+    public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network, ILogger log,
         Action<NodeIdentity> run, Action<Exception> fail)
     {
         _settings = settings;
@@ -59,44 +58,44 @@ internal sealed class Admission : IDisposable
         _run = run;
         _fail = fail;
         _joinUrls = settings.Join;
-        ulong life = DrawRandom();
-        PeerDiscovery? search = null;
+        ulong incarnation = NextRandom();
+        PeerDiscovery? discovery = null;
         if (settings.Discover is { } target)
         {
             IHostResolver resolver = target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
-            search = new PeerDiscovery(settings.Name, settings.PeerAdvertise, life, settings.BootstrapExpect);
-            _discovery = new DiscoveryClient(target, resolver, _self, search, network) { Unserved = UnservedAddresses.Of(settings.PeerListen) };
+            discovery = new PeerDiscovery(settings.Name, settings.PeerAdvertise, incarnation, settings.BootstrapExpect);
+            _discovery = new DiscoveryClient(target, resolver, _self, discovery, network) { Unserved = UnservedAddresses.Of(settings.PeerListen) };
         }
 
         PeerInfo self = new()
         {
             Name = _self.Name,
             Stage = NodeStage.Unknown,
-            Incarnation = life,
+            Incarnation = incarnation,
             PeerAddress = _self.PeerAddress,
             ClientAddress = _self.ClientAddress,
             UnservedAddresses = _discovery?.Unserved ?? [],
         };
-        bool isGiven = identity is not null || (settings.Join.IsEmpty && search is null);
-        _course = new BootstrapState(self, search, identity, isGiven ? founders : null);
-        Reception = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
-        if (_course.InitialMembers is { } list)
+        bool isGiven = identity is not null || (settings.Join.IsEmpty && discovery is null);
+        _state = new BootstrapState(self, discovery, identity, isGiven ? initialMembers : null);
+        Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
+        if (_state.InitialMembers is { } list)
         {
             Form(list, identity);
         }
     }
 
     /// <summary>Serves connections on the peer port.</summary>
-    public PeerAcceptor Reception { get; }
+    public PeerAcceptor Acceptor { get; }
 
     /// <summary>What this node is waiting for, in one sentence; empty if nothing.</summary>
     public string Detail => Volatile.Read(ref _join)?.Detail
-        ?? (Volatile.Read(ref _formation)?.Detail is { Length: > 0 } detail ? detail : _discovery?.Detail ?? "");
+        ?? (Volatile.Read(ref _bootstrap)?.Detail is { Length: > 0 } detail ? detail : _discovery?.Detail ?? "");
 
     private bool IsFormed => _identity is { State: BootstrapPhase.Formed };
 
     /// <summary>Starts looking for a cluster if this node has none. The peer port must be listening, because the cluster checks whether this node
-    /// answers.</summary>
+    /// responds.</summary>
     /// <exception cref="DataDirectoryException">The data directory contradicts the settings.</exception>
     public void Begin()
     {
@@ -110,22 +109,22 @@ internal sealed class Admission : IDisposable
         }
         else if (_discovery is not null)
         {
-            _formation?.Start(OnFormationOver, _fail);
+            _bootstrap?.Start(OnBootstrapped, _fail);
             _discovery.Start(Conclude);
         }
         else
         {
-            _formation!.Start(OnFormationOver, _fail);
+            _bootstrap!.Start(OnBootstrapped, _fail);
             _ = Task.Run(WaitToBeAddedAsync);
         }
     }
 
-    /// <summary>From now on members are served, because the node is running.</summary>
+    /// <summary>Passes the connections of members to the running node's transport from now on.</summary>
     public void Enter(PeerTransport transport)
     {
         Volatile.Write(ref _transport, transport);
-        _course.BecameMember(transport.Self.Cluster, transport.Self.Id);
-        Reception.Open(transport);
+        _state.BecameMember(transport.Self.Cluster, transport.Self.Id);
+        Acceptor.Open(transport);
         _discovery?.Settle();
     }
 
@@ -148,33 +147,35 @@ internal sealed class Admission : IDisposable
         lock (_gate)
         {
             _isStopped = true;
-            _formation?.Dispose();
+            _bootstrap?.Dispose();
             _join?.Dispose();
         }
     }
 
-    private static ulong DrawRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+    private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
-    private PeerInfo RespondToProbe(string asker, string address) => _course.RespondToProbe(asker, address, Environment.TickCount64) with
+    private PeerInfo RespondToProbe(string asker, string address) => _state.RespondToProbe(asker, address, Environment.TickCount64) with
     {
         ExpectsSender = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
     };
 
-    /// <summary>While this founder's directory is empty: joins the others' cluster as soon as an operator has added this node, as after a restore.</summary>
+    /// <summary>While this node's directory is empty, joins the other initial members' cluster as soon as an operator has added this node, as after a
+    /// restore.</summary>
     private async Task WaitToBeAddedAsync()
     {
         while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())
         {
-            await Task.Delay(InquiryIntervalMs);
+            await Task.Delay(ProbeIntervalMs);
         }
     }
 
-    /// <summary>Joins the formed cluster of the other founders, if it has a learner for this node. So <c>--cluster</c> also serves after a lost disk.</summary>
+    /// <summary>Joins the formed cluster of the other initial members, if it has a learner for this node. So a node with <c>--cluster</c> can also come back
+    /// after a lost disk.</summary>
     /// <returns>True if this node joins.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {
-        PeerProbe[] probes = await Task.WhenAll((Volatile.Read(ref _formation)?.OthersIfFormed ?? [])
-            .Select(other => PeerProbe.AskAsync(_self, other.PeerAddress, InquiryIntervalMs, _network.Sockets)));
+        PeerProbe[] probes = await Task.WhenAll((Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? [])
+            .Select(other => PeerProbe.AskAsync(_self, other.PeerAddress, ProbeIntervalMs, _network.Sockets)));
         ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsSender: true }).Select(probe => probe.Node!.ClientAddress)];
         if (!urls.IsEmpty && _directory.Identity is null)
         {
@@ -185,24 +186,24 @@ internal sealed class Admission : IDisposable
         return Volatile.Read(ref _join) is not null;
     }
 
-    /// <summary>From now on founders are answered with that list.</summary>
-    private BootstrapClient Form(Configuration founders, NodeIdentity? identity)
+    /// <summary>Starts the bootstrap protocol with these initial members.</summary>
+    private BootstrapClient Form(Configuration initialMembers, NodeIdentity? identity)
     {
-        BootstrapClient formation = new(_self, founders, identity, WriteIdentity, AddressesOf, _network.Limits, _network.Sockets, _network.Log);
-        Volatile.Write(ref _formation, formation);
-        Reception.Open(formation);
-        return formation;
+        BootstrapClient bootstrap = new(_self, initialMembers, identity, WriteIdentity, AddressesOf, _network.Limits, _network.Sockets, _network.Log);
+        Volatile.Write(ref _bootstrap, bootstrap);
+        Acceptor.Open(bootstrap);
+        return bootstrap;
     }
 
-    private IReadOnlyList<string> AddressesOf(Member founder) => [founder.PeerAddress, .. _discovery?.Book.Find(founder.Name) ?? []];
+    private IReadOnlyList<string> AddressesOf(Member initialMember) => [initialMember.PeerAddress, .. _discovery?.Book.Find(initialMember.Name) ?? []];
 
     private void WriteIdentity(NodeIdentity identity)
     {
         _directory.WriteIdentity(identity);
-        _course.IdentityWritten(identity);
+        _state.IdentityWritten(identity);
     }
 
-    /// <summary>Carries out a step of the discovery. Nothing else changes <see cref="_formation"/> after the start.</summary>
+    /// <summary>Carries out a step of the discovery. Nothing else changes <see cref="_bootstrap"/> after the start.</summary>
     private void Conclude(DiscoveryStep step)
     {
         lock (_gate)
@@ -214,7 +215,7 @@ internal sealed class Admission : IDisposable
 
             try
             {
-                CarryOut(step);
+                Execute(step);
             }
             catch (Exception e)
             {
@@ -223,23 +224,23 @@ internal sealed class Admission : IDisposable
         }
     }
 
-    private void CarryOut(DiscoveryStep step)
+    private void Execute(DiscoveryStep step)
     {
         if (step.Action == DiscoveryAction.Join)
         {
             ImmutableInterlocked.InterlockedExchange(ref _joinUrls, step.Clients);
         }
 
-        switch (_course.Handle(step))
+        switch (_state.Handle(step))
         {
             case BootstrapTransition.Start:
-                Configuration founders = _course.InitialMembers!;
-                DiscoveryLog.Founding(_log, _self.Name, string.Join(", ", founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
+                Configuration initialMembers = _state.InitialMembers!;
+                DiscoveryLog.Bootstrapping(_log, _self.Name, string.Join(", ", initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
                     _settings.Discover!.ToString());
-                Form(founders, _directory.Identity).Start(OnFormationOver, _fail);
+                Form(initialMembers, _directory.Identity).Start(OnBootstrapped, _fail);
                 break;
             case BootstrapTransition.Abort:
-                EndFormation();
+                EndBootstrap();
                 break;
             case BootstrapTransition.Join:
                 Join();
@@ -249,13 +250,13 @@ internal sealed class Admission : IDisposable
         }
     }
 
-    private void EndFormation()
+    private void EndBootstrap()
     {
-        BootstrapClient? formation = _formation;
-        Reception.CloseFormation();
-        formation?.Dispose();
-        Volatile.Write(ref _formation, null);
-        _course.BootstrapAborted();
+        BootstrapClient? bootstrap = _bootstrap;
+        Acceptor.CloseBootstrap();
+        bootstrap?.Dispose();
+        Volatile.Write(ref _bootstrap, null);
+        _state.BootstrapAborted();
     }
 
     /// <summary>Asks the cluster in the background, and runs the node once it has joined.</summary>
@@ -267,9 +268,9 @@ internal sealed class Admission : IDisposable
                 $"it belongs to a founder of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster");
         }
 
-        ulong instance = _directory.GetOrCreateInstance(DrawRandom);
+        ulong instance = _directory.GetOrCreateInstance(NextRandom);
         JoinClient join = new(_settings, instance, () => _joinUrls, _network.Sockets.Credentials, _log);
-        _course.Joining(instance);
+        _state.Joining(instance);
         Volatile.Write(ref _join, join);
         _ = Task.Run(async () =>
         {
@@ -289,7 +290,7 @@ internal sealed class Admission : IDisposable
         });
     }
 
-    private void OnFormationOver(BootstrapStep step)
+    private void OnBootstrapped(BootstrapStep step)
     {
         if (step.Action == BootstrapAction.Stop)
         {
@@ -303,12 +304,12 @@ internal sealed class Admission : IDisposable
             return;
         }
 
-        // Not on this thread, which has to answer other founders.
-        Thread thread = new(() => RunAfterFormation(step.Identity!)) { IsBackground = true, Name = "node start" };
+        // Not on this thread, which has to serve other initial members.
+        Thread thread = new(() => RunAfterBootstrap(step.Identity!)) { IsBackground = true, Name = "node start" };
         thread.Start();
     }
 
-    private void RunAfterFormation(NodeIdentity identity)
+    private void RunAfterBootstrap(NodeIdentity identity)
     {
         try
         {

@@ -5,7 +5,7 @@ using RaftStore.Raft.Roles;
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Log lines of startup, shutdown and a running node: event ids 2200 to 2399.</summary>
-internal static partial class StartupLog
+internal static partial class NodeLog
 {
     [LoggerMessage(2200, LogLevel.Information, "Node {Name}: data in {Path}, peers on {PeerListen}, {Cluster}")]
     public static partial void Starting(ILogger log, string name, string path, string peerListen, string cluster);
@@ -73,22 +73,22 @@ internal static partial class StartupLog
     [LoggerMessage(2304, LogLevel.Error,
         "The disk of {Directory} is full (durable index {DurableIndex}, term {Term}). The cluster refuses puts if too few members have space; reads, deletions "
         + "and compactions still work. Delete keys and compact, or free space on that disk")]
-    public static partial void LogSpaceGone(ILogger log, string directory, long durableIndex, long term);
+    public static partial void LogSpaceExhausted(ILogger log, string directory, long durableIndex, long term);
 
     [LoggerMessage(2320, LogLevel.Error,
         "The disk of {Directory} is nearly full: {FreeMiB} MiB are free, and the next snapshot needs {NeededMiB} MiB (durable index {DurableIndex}, term "
         + "{Term}). The cluster refuses puts if too few members have space; reads, deletions and compactions still work. Delete keys and compact, or free "
         + "space on that disk")]
-    public static partial void SnapshotSpaceGone(ILogger log, string directory, long freeMiB, long neededMiB, long durableIndex, long term);
+    public static partial void SnapshotSpaceExhausted(ILogger log, string directory, long freeMiB, long neededMiB, long durableIndex, long term);
 
     [LoggerMessage(2316, LogLevel.Error,
         "Memory is nearly used up: {UsedBytes} of {LimitBytes} bytes (term {Term}, applied index {AppliedIndex}). While this node leads, it refuses "
         + "puts. Delete keys, or raise --max-memory")]
-    public static partial void MemoryGone(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
+    public static partial void MemoryLow(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
 
     [LoggerMessage(2317, LogLevel.Information,
         "Memory has recovered: {UsedBytes} of {LimitBytes} bytes are used (term {Term}, applied index {AppliedIndex})")]
-    public static partial void MemoryBack(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
+    public static partial void MemoryRecovered(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
 
     [LoggerMessage(2343, LogLevel.Information,
         "Rules version {Version} is in force. Builds that lack it can no longer run in this cluster (term {Term}, applied index {AppliedIndex})")]
@@ -101,7 +101,7 @@ internal static partial class StartupLog
 
     [LoggerMessage(2341, LogLevel.Information,
         "The store has room again: it uses {UsedBytes} bytes of a quota of {LimitBytes} (applied index {AppliedIndex})")]
-    public static partial void QuotaHasRoom(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
+    public static partial void QuotaRecovered(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
 
     [LoggerMessage(2342, LogLevel.Error,
         "Making the cluster read-only: the store uses {UsedBytes} bytes, and this node's --quota is {LimitBytes}. Delete keys and compact, or raise --quota. "
@@ -117,10 +117,10 @@ internal static partial class StartupLog
     public static partial void RemovedFromCluster(ILogger log, string source);
 
     [LoggerMessage(2308, LogLevel.Information, "Handing over leadership before stopping: {Result} (member {Member})")]
-    public static partial void HandedOver(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);
+    public static partial void TransferredLeadership(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);
 
     [LoggerMessage(2305, LogLevel.Information, "The disk has space again (durable index {DurableIndex}, term {Term})")]
-    public static partial void LogSpaceBack(ILogger log, long durableIndex, long term);
+    public static partial void LogSpaceRecovered(ILogger log, long durableIndex, long term);
 
     [LoggerMessage(2311, LogLevel.Error,
         "This node's state differs from the others' at applied index {Index} ({OwnHash} here, {OtherHash} there; term {Term}, applied index "

@@ -9,7 +9,7 @@ using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Tests.Peers;
 
-public sealed class PeerInquiryTests
+public sealed class ProbeClientTests
 {
     private static readonly PeerIdentity Asker = new(ClusterId.None, NodeId.None, "n4", "http://n4", "127.0.0.1:4");
 
@@ -18,7 +18,7 @@ public sealed class PeerInquiryTests
     {
         using PeerNodeHarness node = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), 1);
 
-        PeerInfo found = PeerInquiry.Ask(Asker, $"127.0.0.1:{node.Port}", 10_000, new PeerSockets(node.Meter));
+        PeerInfo found = ProbeClient.Ask(Asker, $"127.0.0.1:{node.Port}", 10_000, new PeerSockets(node.Meter));
 
         Assert.Equal(("n1", NodeStage.Formed, PeerNodeHarness.Cluster, new NodeId(1)), (found.Name, found.Stage, found.Cluster, found.Id));
         Assert.Equal(0, node.Meter.Snapshot.HandshakesRefused);
@@ -85,7 +85,7 @@ public sealed class PeerInquiryTests
     {
         PeerInfo found = new() { Name = name, Stage = stage, Incarnation = 1, Cluster = new ClusterId(cluster), Instance = instance };
 
-        string? judged = MemberReachability.JudgeNew(found, "n4", instance: 7, new ClusterId(1));
+        string? judged = MemberReachability.EvaluateNew(found, "n4", instance: 7, new ClusterId(1));
 
         Assert.Equal(reason is null, judged is null);
         Assert.Contains(reason ?? "", judged ?? "", StringComparison.Ordinal);

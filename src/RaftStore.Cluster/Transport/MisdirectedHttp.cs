@@ -3,18 +3,18 @@ using System.Text;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Answers HTTP clients that use the peer port by mistake, so that they see more than a closed connection.</summary>
-internal static class HttpRequests
+/// <summary>Responds to HTTP clients that use the peer port by mistake, so that they see more than a closed connection.</summary>
+internal static class MisdirectedHttp
 {
     private const int MaxMethodLength = 7;
 
-    /// <summary>How many bytes of a request to read before the connection is closed. Closing it earlier could discard the answer.</summary>
+    /// <summary>How many bytes of a request to read before the connection is closed. Closing it earlier could discard the response.</summary>
     private const int MaxDrainedBytes = 64 << 10;
 
-    private static readonly byte[] Answer = Format();
+    private static readonly byte[] Response = Format();
 
     /// <summary>Whether a connection begins like an HTTP request: with a method and a space.</summary>
-    public static bool IsStartOfOne(ReadOnlySpan<byte> bytes)
+    public static bool IsRequestStart(ReadOnlySpan<byte> bytes)
     {
         int space = bytes.IndexOf((byte)' ');
         return space is >= 3 and <= MaxMethodLength && !bytes[..space].ContainsAnyExceptInRange((byte)'A', (byte)'Z');
@@ -24,7 +24,7 @@ internal static class HttpRequests
     /// <param name="deadlineMs">When to give up, as <see cref="Environment.TickCount64"/>.</param>
     public static void Refuse(PeerSocket socket, long deadlineMs)
     {
-        socket.SendAll(Answer, (int)Math.Max(1, deadlineMs - Environment.TickCount64));
+        socket.SendAll(Response, (int)Math.Max(1, deadlineMs - Environment.TickCount64));
         Span<byte> rest = stackalloc byte[4 << 10];
         for (int drained = 0; drained < MaxDrainedBytes && deadlineMs - Environment.TickCount64 is > 0 and var leftMs;)
         {

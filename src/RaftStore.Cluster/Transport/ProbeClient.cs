@@ -4,25 +4,24 @@ using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Asks the node at an address who it is: one connection, one question, one answer. It blocks.</summary>
-internal static class PeerInquiry
+/// <summary>Probes the node at an address for its identity: one connection, one request, one response. It blocks.</summary>
+internal static class ProbeClient
 {
-    /// <summary>The longest answer, in bytes: room for <see cref="BootstrapCodec.MaxInitialMembers"/> founders with the longest names and addresses.</summary>
-    public const int MaxAnswerBytes = 16 << 10;
+    /// <summary>The longest response, in bytes: space for <see cref="BootstrapCodec.MaxInitialMembers"/> initial members with the longest names and
+    /// addresses.</summary>
+    public const int MaxResponseBytes = 16 << 10;
 
-    /// <summary>Asks.</summary>
-    /// <param name="asker">This node.</param>
+    /// <summary>Sends one probe.</summary>
     /// <param name="address">host:port.</param>
-    /// <param name="timeoutMs">Time limit for connecting, and again for the answer, in milliseconds. The time to resolve the name is extra.</param>
-    /// <param name="sockets">Opens connections.</param>
-    /// <exception cref="SocketException">Nobody answers there, or the name is unknown.</exception>
-    /// <exception cref="HandshakeException">The answer is not from a node, or from one that this version does not understand.</exception>
+    /// <param name="timeoutMs">Timeout for connecting, and again for the response, in milliseconds. The time to resolve the name is extra.</param>
+    /// <exception cref="SocketException">Nobody responds there, or the name is unknown.</exception>
+    /// <exception cref="HandshakeException">The response is not from a node, or from one that this version does not understand.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
     public static PeerInfo Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
         using PeerSocket socket = sockets.Connect(address, timeoutMs);
         socket.SendAll(HandshakeFrames.Encode(HandshakeRules.CreateProbe(asker)), timeoutMs);
-        PeerInfo node = ProbeResponse.Parse(HandshakeFrames.ReadWelcome(socket, timeoutMs, MaxAnswerBytes));
+        PeerInfo node = ProbeResponse.Parse(HandshakeFrames.ReadResponse(socket, timeoutMs, MaxResponseBytes));
         bool needsStatedHost = !socket.IsOf(node.Name, address) && socket.IsOf(node.Name, node.PeerAddress);
         socket.CheckIsOf(node.Name, needsStatedHost && LeadsTo(node.PeerAddress, address) ? node.PeerAddress : address);
         return node;

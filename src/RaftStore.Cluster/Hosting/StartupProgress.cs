@@ -4,12 +4,12 @@ namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Reports how much of the disk a starting node has read, which can take minutes: in the log every few seconds, and in the node's status
 /// at any time.</summary>
-internal sealed class StartProgress(ILogger log)
+internal sealed class StartupProgress(ILogger log)
 {
     /// <summary>Time between two log lines; a shorter start logs none.</summary>
     private const long IntervalMs = 5000;
 
-    private long _saidMs = Environment.TickCount64;
+    private long _loggedMs = Environment.TickCount64;
     private RecoveryProgress? _last;
     private volatile bool _isAbandoned;
 
@@ -33,10 +33,10 @@ internal sealed class StartProgress(ILogger log)
 
         Volatile.Write(ref _last, progress);
         long nowMs = Environment.TickCount64;
-        if (nowMs - _saidMs >= IntervalMs)
+        if (nowMs - _loggedMs >= IntervalMs)
         {
-            _saidMs = nowMs;
-            StartupLog.Recovering(log, Describe(progress));
+            _loggedMs = nowMs;
+            NodeLog.Recovering(log, Describe(progress));
         }
     }
 

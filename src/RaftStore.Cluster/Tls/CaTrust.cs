@@ -2,13 +2,13 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Tells open connections when the authority of the other side's certificate is no longer trusted. Any thread may use it.</summary>
+/// <summary>Tells open connections when the CA of the other side's certificate is no longer trusted. Thread-safe.</summary>
 /// <param name="grace">How long they stay open after that. An operator who replaces all files at once must have time to reach every node.</param>
-internal sealed class AuthorityTrust(TimeSpan grace)
+internal sealed class CaTrust(TimeSpan grace)
 {
     private readonly Lock _gate = new();
 
-    /// <summary>By public key, which stays the same if an authority's certificate is renewed.</summary>
+    /// <summary>By public key, which stays the same if a CA's certificate is renewed.</summary>
     private Dictionary<string, CancellationTokenSource> _ends = [];
 
     /// <summary>Trusts only these from now on.</summary>
@@ -26,7 +26,7 @@ internal sealed class AuthorityTrust(TimeSpan grace)
         }
     }
 
-    /// <summary>Cancelled when connections with this chain must close. It already is if the chain's authority is not trusted now.</summary>
+    /// <summary>Cancelled when connections with this chain must close. It already is if the chain's CA is not trusted now.</summary>
     public CancellationToken EndOf(X509Chain? chain)
     {
         lock (_gate)
