@@ -124,7 +124,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         {
             if (_served == MaxServed)
             {
-                throw new HandshakeException($"{MaxServed} founders are connected already");
+                throw new HandshakeException($"{MaxServed} initial members are connected already");
             }
 
             _served++;

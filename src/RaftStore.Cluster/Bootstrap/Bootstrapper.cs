@@ -265,7 +265,7 @@ internal sealed class Bootstrapper : IDisposable
         if (_directory.Identity is not null)
         {
             throw new DataDirectoryException(_directory.Path, -1,
-                $"it belongs to a founder of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster");
+                $"it belongs to an initial member of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster");
         }
 
         ulong instance = _directory.GetOrCreateInstance(NextRandom);

@@ -8,7 +8,7 @@ internal static partial class DiscoveryLog
     [LoggerMessage(2400, LogLevel.Information, "{Name} is looking for other nodes at {Target}: {Detail}")]
     public static partial void Discovering(ILogger log, string name, string target, string detail);
 
-    [LoggerMessage(2401, LogLevel.Information, "{Name} founds a cluster with {Founders}: every node at {Target} agrees")]
+    [LoggerMessage(2401, LogLevel.Information, "{Name} bootstraps a cluster with {InitialMembers}: every node at {Target} agrees")]
     public static partial void Bootstrapping(ILogger log, string name, string initialMembers, string target);
 
     [LoggerMessage(2402, LogLevel.Information,

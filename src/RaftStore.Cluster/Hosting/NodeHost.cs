@@ -249,7 +249,7 @@ internal sealed class NodeHost : IAsyncDisposable
         NodeLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen,
             _settings.Discover is { } target ? $"other nodes at {target}"
                 : !_settings.Join.IsEmpty ? $"joining at {string.Join(',', _settings.Join)}"
-                : $"founders {string.Join(',', founders.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}");
+                : $"initial members {string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}");
         try
         {
             _directory = DataDirectory.Open(Files, _settings.DataPath);

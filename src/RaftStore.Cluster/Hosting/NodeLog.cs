@@ -24,7 +24,7 @@ internal static partial class NodeLog
     public static partial void TornTail(ILogger log, long bytes, long lastIndex, long term);
 
     [LoggerMessage(2203, LogLevel.Warning,
-        "--cluster differs from the founders of this cluster: {Difference}. The data directory counts; --cluster only adds addresses to try")]
+        "--cluster differs from the initial members of this cluster: {Difference}. The data directory counts; --cluster only adds addresses to try")]
     public static partial void ListDiffers(ILogger log, string difference);
 
     [LoggerMessage(2204, LogLevel.Information, "Node {Name} (id {Id}) of cluster {Cluster} is running, term {Term}, last index {LastIndex}")]
@@ -100,7 +100,7 @@ internal static partial class NodeLog
     public static partial void QuotaNearlyReached(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
 
     [LoggerMessage(2341, LogLevel.Information,
-        "The store has room again: it uses {UsedBytes} bytes of a quota of {LimitBytes} (applied index {AppliedIndex})")]
+        "The store has space again: it uses {UsedBytes} bytes of a quota of {LimitBytes} (applied index {AppliedIndex})")]
     public static partial void QuotaRecovered(ILogger log, long usedBytes, long limitBytes, long appliedIndex);
 
     [LoggerMessage(2342, LogLevel.Error,
@@ -116,7 +116,7 @@ internal static partial class NodeLog
         "This node was removed from its cluster ({Source}). It stops. You can delete its data directory; its id is never used again")]
     public static partial void RemovedFromCluster(ILogger log, string source);
 
-    [LoggerMessage(2308, LogLevel.Information, "Handing over leadership before stopping: {Result} (member {Member})")]
+    [LoggerMessage(2308, LogLevel.Information, "Transferring leadership before stopping: {Result} (member {Member})")]
     public static partial void TransferredLeadership(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);
 
     [LoggerMessage(2305, LogLevel.Information, "The disk has space again (durable index {DurableIndex}, term {Term})")]

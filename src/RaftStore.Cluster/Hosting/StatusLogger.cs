@@ -129,7 +129,7 @@ internal sealed class StatusLogger : IDisposable
         StepDownReason.NewerTerm => "another node leads or campaigns in a newer term",
         StepDownReason.NoQuorum => "it heard from too few voters for an election timeout",
         StepDownReason.DiskStuck => "its disk did not respond for an election timeout",
-        StepDownReason.NoCapacity => "it is short of disk space or memory, and handed over to a member with room",
+        StepDownReason.NoCapacity => "it is short of disk space or memory, and transferred leadership to a member that is not",
         StepDownReason.Transfer => "it was asked to hand over",
         StepDownReason.NotVoter => "it no longer has a vote",
         StepDownReason.StateCorrupt => "its state is wrong",

@@ -72,11 +72,11 @@ internal static class CertificateChecks
     {
         X509ChainStatusFlags.NoError => null,
         _ when faults.HasFlag(X509ChainStatusFlags.UntrustedRoot)
-            => "is not signed by an authority in --peer-tls-ca: add its authority there, or append the intermediate certificates to its file",
+            => "is not signed by a CA in --peer-tls-ca: add its CA there, or append the intermediate certificates to its file",
         _ when faults.HasFlag(X509ChainStatusFlags.NotValidForUsage)
             => "lacks one of the extended key usages serverAuth and clientAuth: a node needs both, so ask for a certificate with both",
-        _ when faults.HasFlag(X509ChainStatusFlags.NotTimeValid) => "has expired or is not valid yet, or its authority's has: renew it, and check the clocks",
-        _ => $"has an invalid chain ({faults}): ask its authority for another",
+        _ when faults.HasFlag(X509ChainStatusFlags.NotTimeValid) => "has expired or is not valid yet, or its CA's has: renew it, and check the clocks",
+        _ => $"has an invalid chain ({faults}): ask its CA for another",
     };
 
     private static string? CheckKey(X509Certificate2 certificate)

@@ -26,7 +26,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
             trusted.ImportFromPem(authorities);
             if (trusted.Count == 0)
             {
-                throw new CryptographicException("the file with the authorities holds no certificate");
+                throw new CryptographicException("the CA file holds no certificate");
             }
         }
 

@@ -35,7 +35,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         }
 
         context.Response.Headers.Connection = "close";
-        return new Problem(ProblemType.Overloaded, "This client has too many unread answers. Read those first, or try again later.");
+        return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
     }
 
     /// <summary>Whether this client has fewer permits than are left for all other clients.</summary>

@@ -62,7 +62,7 @@ internal sealed class Permissions(NodeHost host)
 
         AdminPermissions missing = (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All) & ~granted.Admin;
         return missing == AdminPermissions.None || call.Permission.HasFlag(RequiredPermission.OrSelf) ? null
-            : new Problem(ProblemType.Forbidden, $"This needs the right '{missing.ToString().ToLowerInvariant()}', which you do not have.");
+            : new Problem(ProblemType.Forbidden, $"This needs the permission '{missing.ToString().ToLowerInvariant()}', which you do not have.");
     }
 
     /// <inheritdoc cref="Outcomes.Denied"/>

@@ -4,7 +4,7 @@ namespace RaftStore.Services.Auth;
 
 /// <summary>The context of a call to a service: the caller, the required permission and the deadline.</summary>
 /// <param name="Caller">Who calls.</param>
-/// <param name="Permission">The right that they need: that of the route.</param>
+/// <param name="Permission">The permission that the route requires.</param>
 /// <param name="DeadlineMs">The latest time for a response, on the node's clock in milliseconds. The node's own timeout applies as well, and starts when the
 /// service is called.</param>
 internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Permission, long DeadlineMs = long.MaxValue)

@@ -18,7 +18,7 @@ internal static class Outcomes
         WriteCertainty.Applied => OfResult(outcome.Result),
         WriteCertainty.NotApplied => OfRefusal(outcome.Reason, isWrite: true),
         WriteCertainty.Unknown => new Problem(ProblemType.Timeout,
-            "The write was sent to the cluster, but no answer came in time: it may have been applied, or may still be. Read the key before you write again."),
+            "The write was sent to the cluster, but no response came in time: it may have been applied, or may still be. Read the key before you write again."),
         _ => throw new ArgumentOutOfRangeException(nameof(outcome), outcome.Certainty, "Not a certainty."),
     };
 
@@ -138,6 +138,6 @@ internal static class Outcomes
 
     /// <summary>The error for a caller without the permission. It does not reveal whether the resource exists.</summary>
     public static Problem Denied(bool isKnown) => isKnown
-        ? new Problem(ProblemType.Forbidden, "You have no right to that. Ask somebody with the right 'auth' for a role that has it.")
+        ? new Problem(ProblemType.Forbidden, "You lack the permission for that. Ask a user with the permission 'auth' for a role that has it.")
         : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");
 }

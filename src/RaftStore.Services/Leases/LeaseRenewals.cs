@@ -10,7 +10,7 @@ namespace RaftStore.Services.Leases;
 /// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns a part for each.</param>
 internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
-    /// <summary>The next entry leaves after this time, even if the one before has no answer yet: that may take until its deadline.</summary>
+    /// <summary>The next entry leaves after this time, even if the one before has no result yet: that may take until its deadline.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();

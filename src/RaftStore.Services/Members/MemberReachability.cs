@@ -55,7 +55,7 @@ internal sealed class MemberReachability(NodeHost host)
         _ when found.Name != name => Describe(found),
         { Stage: NodeStage.Formed } when found.Cluster == cluster => $"{name} answers and still has its old data. Start it with an empty data directory",
         { Stage: NodeStage.Formed } => $"{Describe(found)}: stop it, and start {name} with an empty data directory and --join",
-        { Stage: NodeStage.Forming } => $"{name} is founding its own cluster there: start it with an empty data directory and --join instead",
+        { Stage: NodeStage.Forming } => $"{name} is bootstrapping its own cluster there: start it with an empty data directory and --join instead",
         { Instance: var other } when instance != 0 && other != 0
             && other != instance => $"a different {name} answers there: correct --peer-advertise of the new one, or stop the other",
         _ => null,
