@@ -174,7 +174,7 @@ public sealed class MembershipTests
 
         Assert.Equal(0, await leader.StopAsync());
 
-        Assert.Contains("Handing over leadership before stopping: Done", leader.Output, StringComparison.Ordinal);
+        Assert.Contains("Transferring leadership before stopping: Done", leader.Output, StringComparison.Ordinal);
         await cluster.LeaderAsync(otherThan: leader);
     }
 

@@ -33,8 +33,8 @@ public sealed class QuotaAlarmTests
 
         alarm.Check(store.Current);
 
-        Assert.Equal(["nearly full", "has room again"], log.Lines.Select(line => line.Contains("nearly full", StringComparison.Ordinal)
-            ? "nearly full" : line.Contains("has room again", StringComparison.Ordinal) ? "has room again" : line));
+        Assert.Equal(["nearly full", "has space again"], log.Lines.Select(line => line.Contains("nearly full", StringComparison.Ordinal)
+            ? "nearly full" : line.Contains("has space again", StringComparison.Ordinal) ? "has space again" : line));
     }
 
     private static void Apply(KvStore store, ReadOnlySpan<byte> command)
