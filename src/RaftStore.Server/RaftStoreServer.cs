@@ -92,7 +92,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Reloads the certificate files now. The server also notices changes by itself. If a new file is invalid, it logs that and keeps the old one.</summary>
+    /// <summary>Reloads the certificate files now. The server also notices changes by itself. An invalid file is logged and ignored.</summary>
     public void ReloadCertificates()
     {
         foreach (TlsFiles files in _host.Certificates)

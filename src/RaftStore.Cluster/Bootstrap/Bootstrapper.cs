@@ -46,8 +46,8 @@ internal sealed class Bootstrapper : IDisposable
     /// <param name="network">What the peer connections need.</param>
     /// <param name="run">Called with the durable identity once this node belongs to a cluster; it may block.</param>
     /// <param name="fail">Called if this node can never belong to one.</param>
-    public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network, ILogger log,
-        Action<NodeIdentity> run, Action<Exception> fail)
+    public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network,
+        ILogger log, Action<NodeIdentity> run, Action<Exception> fail)
     {
         _settings = settings;
         _directory = directory;

@@ -215,7 +215,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         IEnumerable<AuthAccount> users = rules.Accounts.Where(account => !change.Removals.Concat(change.Puts).Any(changed => changed.IsSameAs(account)))
             .Concat(change.Puts.OfType<AuthAccount>());
         return !change.IsEnabled || users.Any(CanChangeEverything) ? null : new Problem(ProblemType.AuthConflict,
-            "While authentication is on, a user with the role 'root' must be able to log in: with a password, or with a certificate if --tls-client-ca is given. "
+            "With authentication, a user with the role 'root' must be able to log in: with a password, or with a certificate if --tls-client-ca is given. "
             + "Add one with 'kvctl user add NAME --role root'.");
     }
 

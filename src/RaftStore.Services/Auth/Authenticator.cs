@@ -53,8 +53,8 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         ? anonymous : new Caller(account.Number, account.Name, anonymous.From) { SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
 
     /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
-    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded) => TryReadPair(encoded, out string user, out string password)
-        ? LogInAsync(user, password, anonymous.From)
+    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded) =>
+        TryReadPair(encoded, out string user, out string password) ? LogInAsync(user, password, anonymous.From)
         : new((anonymous, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
 
     /// <summary>The user that a client certificate names; <paramref name="anonymous"/> if there is none.</summary>

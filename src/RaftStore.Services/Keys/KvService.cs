@@ -321,11 +321,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
         KvReader? reader = constraints.ReadsKeys ? Replica.OpenReader() : null;
         KvView? view = constraints.ReadsKeys ? reader?.View : View;
-        Problem? problem = constraints.IsStale && permissions.CheckCaughtUp() is { } unknown ? unknown
-            : constraints.MaxStalenessMs is { } maxMs && stalenessMs > maxMs ? TooStale(stalenessMs, maxMs)
-            : view is null ? Outcomes.Loading()
-            : constraints.Revision is { } revision ? (constraints.Continues ? CheckContinued(view, revision, constraints.IsStale) : CheckPast(view, revision, constraints.IsStale))
-            : null;
+        Problem? problem = CheckView(view, constraints, stalenessMs);
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null))
         {
             AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
@@ -340,6 +336,31 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         }
 
         return new ReadOutcome(view, problem) { StalenessMs = stalenessMs, Reader = problem is null ? reader : null };
+    }
+
+    private Problem? CheckView(KvView? view, in ReadConstraints constraints, long stalenessMs)
+    {
+        if (constraints.IsStale && permissions.CheckCaughtUp() is { } notCaughtUp)
+        {
+            return notCaughtUp;
+        }
+
+        if (constraints.MaxStalenessMs is { } maxMs && stalenessMs > maxMs)
+        {
+            return TooStale(stalenessMs, maxMs);
+        }
+
+        if (view is null)
+        {
+            return Outcomes.Loading();
+        }
+
+        if (constraints.Revision is not { } revision)
+        {
+            return null;
+        }
+
+        return constraints.Continues ? CheckContinued(view, revision, constraints.IsStale) : CheckPast(view, revision, constraints.IsStale);
     }
 
     private static Problem TooStale(long stalenessMs, long maxMs)

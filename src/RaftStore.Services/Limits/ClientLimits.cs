@@ -17,7 +17,8 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     private readonly PartitionedRateLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit));
     private readonly PartitionedRateLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
     private readonly PartitionedRateLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
-    private readonly PartitionedRateLimiter<ClientId> _unauthenticated = Make(UnauthenticatedStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
+    private readonly PartitionedRateLimiter<ClientId> _unauthenticated =
+        Make(UnauthenticatedStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
 
     /// <summary>True if the bytes of each connection must be counted.</summary>
     public bool CountsBytes => _bytes is not null;

@@ -60,7 +60,8 @@ public sealed class SettingsLoaderTests : IDisposable
         ServerSettings settings = Load(
             "--name", "b", "--data", "/tmp/b", "--listen", "http://0.0.0.0:80,http://[::1]:81", "--peer-listen", "0.0.0.0:90", "--cluster",
                 "b=b.example:90,a=a.example:90",
-            "--advertise", "http://B.example:80/", "--peer-advertise", "b.example:90", "--allowed-hosts", "x.example,*", "--insecure", "--heartbeat-interval", "1s",
+            "--advertise", "http://B.example:80/", "--peer-advertise", "b.example:90", "--allowed-hosts", "x.example,*", "--insecure",
+            "--heartbeat-interval", "1s",
             "--election-timeout-min", "1m", "--election-timeout-max", "2m", "--request-timeout", "250ms", "--max-value-size", "2MiB",
                 "--snapshot-log-size", "1GiB",
             "--rate-limit", "7", "--connection-limit", "9");
