@@ -121,7 +121,7 @@ internal sealed class JoinClient : IDisposable
         catch (Exception exception) when (exception is HttpRequestException or JsonException or FormatException
             || (exception is OperationCanceledException && !_stop.IsCancellationRequested))
         {
-            Note($"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoAnswer : exception.GetBaseException().Message)}");
+            Note($"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoResponse : exception.GetBaseException().Message)}");
         }
 
         return null;

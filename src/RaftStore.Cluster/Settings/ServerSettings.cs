@@ -111,7 +111,7 @@ internal sealed record ServerSettings(FlagSet Flags)
     public int RequestTimeoutMs { get; init; } = Flags.Duration("request-timeout", 5 * Second, 10, 10 * Minute,
         "How long a request may wait for the cluster before it fails with 503 or 504.");
 
-    public int MaxValueBytes { get; init; } = (int)Flags.Size("max-value-size", KvCommand.MaxValueBytes, 1, KvCommand.MaxValueBytes,
+    public int MaxValueBytes { get; init; } = (int)Flags.Size("max-value-size", HardLimits.MaxValueBytes, 1, HardLimits.MaxValueBytes,
         "The longest value that this node accepts. The cluster has its own limit, the setting valueBytesMax (kvctl settings), 1536KiB at first.");
 
     public long MaxMemoryBytes { get; init; } = Flags.Size("max-memory", MemoryBudget.DefaultBytes, 128 * MiB, TiB,

@@ -13,7 +13,7 @@ namespace RaftStore.Services.Watches;
 /// <summary>Opens watches for every API. Thread-safe.</summary>
 internal sealed class WatchService(NodeHost host, KvService store, ClientLimits limits, ServerSettings settings)
 {
-    private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.UpperElectionTimeoutMs);
+    private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
 
     /// <summary>The memory of new changes that wait for slow watches, in bytes.</summary>
     public long BacklogBytes => _hub.BacklogBytes;

@@ -253,7 +253,7 @@ internal sealed class WatchStream : IDisposable
     {
         if (_caller.HasExpired)
         {
-            throw new AccessDeniedException(isKnown: false);
+            throw new AccessDeniedException(isAuthenticated: false);
         }
 
         if (view?.Table<AuthView>() is not { } rules || rules == _rules)

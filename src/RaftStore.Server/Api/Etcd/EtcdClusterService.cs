@@ -5,7 +5,7 @@ using RaftStore.Services.Keys;
 using RaftStore.Services.Members;
 using RaftStore.Services.Status;
 using EtcdMember = RaftStore.Etcd.Member;
-using Member = RaftStore.Raft.Member;
+using Member = RaftStore.Raft.Membership.Member;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -71,7 +71,7 @@ internal sealed class EtcdKvService(NodeService host, KvService store)
             if (bytes >= ResponseMemory.ChunkBytes)
             {
                 await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
-                (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isKnown: true), 0);
+                (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isAuthenticated: true), 0);
             }
 
             chunk.Add(item.ToMessage());
