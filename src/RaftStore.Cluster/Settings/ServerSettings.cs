@@ -151,7 +151,7 @@ internal sealed record ServerSettings(FlagSet Flags)
     public int EtcdProgressMs { get; } = Flags.Duration("etcd-progress-interval", 2 * Second, 100, Hour,
         "How often an idle watch of etcd's API reports its progress, if it asks for that.");
 
-    public bool InjectsFaults { get; } = Flags.Switch("enable-fault-injection",
+    public bool InjectsFaults { get; init; } = Flags.Switch("enable-fault-injection",
         "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs --insecure "
         + "if --listen is not on loopback.");
 

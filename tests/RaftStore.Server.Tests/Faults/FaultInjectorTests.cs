@@ -1,7 +1,7 @@
 using RaftStore.Cluster.Faults;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
-using RaftStore.Server.Tests.Startup;
+using RaftStore.Server.Tests.Hosting;
 
 namespace RaftStore.Server.Tests.Faults;
 

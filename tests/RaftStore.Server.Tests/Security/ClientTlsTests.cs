@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Server.Tests.Support;
 
@@ -99,7 +100,7 @@ public sealed class ClientTlsTests : IDisposable
             ApplicationProtocols = [SslApplicationProtocol.Http2],
         });
 
-        await Limits.FrameBudgetTests.AssertFloodIsClosedAsync(tls);
+        await Connections.FrameBudgetTests.AssertFloodIsClosedAsync(tls);
     }
 
     [Fact]

@@ -1,10 +1,11 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Tests.Peers;
-using RaftStore.Server.Tests.Startup;
+using RaftStore.Server.Tests.Hosting;
+using RaftStore.Server.Tests.Transport;
 
 namespace RaftStore.Server.Tests.Security;
 

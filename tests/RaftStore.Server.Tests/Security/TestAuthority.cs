@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Server.Tests.Security;

@@ -1,5 +1,5 @@
 using RaftStore.Raft;
-using RaftStore.Server.Tests.Startup;
+using RaftStore.Server.Tests.Hosting;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Members;
 

@@ -4,7 +4,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Raft;
 using RaftStore.Storage.Files;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class NodeFailureTests
 {

@@ -1,6 +1,6 @@
 using RaftStore.Server.Connections;
 
-namespace RaftStore.Server.Tests.Limits;
+namespace RaftStore.Server.Tests.Connections;
 
 public sealed class LongRunningRequestsTests
 {

@@ -3,7 +3,7 @@ using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 /// <summary>Frames with a valid length and arbitrary content, because connections look only at the length.</summary>
 internal static class TestFrames

@@ -1,7 +1,7 @@
 using RaftStore.Cluster.Hosting;
 using RaftStore.Raft;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class LeaderChangeFilterTests
 {

@@ -7,7 +7,7 @@ using RaftStore.Raft;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class NodeHostTests
 {
@@ -228,11 +228,11 @@ public sealed class NodeHostTests
         await cluster.StartAsync("n1");
         cluster.AwaitLeader();
         NodeHost host = cluster["n1"];
-        Node.Replica replica = host.Replica!;
+        Node.Runtime.Replica replica = host.Replica!;
         await cluster.StopAsync("n1");
 
         Assert.Equal(NodePhase.Stopping, host.Phase);
-        Node.WriteOutcome outcome = await replica.WriteAsync(Kv.PutCommand.Encode("k"u8, "v"u8), Node.NodeClock.SystemMs + 100);
+        Node.WriteOutcome outcome = await replica.WriteAsync(Kv.Commands.PutCommand.Encode("k"u8, "v"u8), Node.NodeClock.SystemMs + 100);
         Assert.Equal(Node.WriteCertainty.NotApplied, outcome.Certainty);
         Assert.Equal(0, host.PeerCounters.ConnectionsOpen);
     }

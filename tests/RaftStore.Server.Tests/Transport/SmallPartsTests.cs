@@ -2,7 +2,7 @@ using System.Net;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Transport;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 public sealed class SmallPartsTests
 {

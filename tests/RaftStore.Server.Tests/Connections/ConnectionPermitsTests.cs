@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Threading.RateLimiting;
 using RaftStore.Server.Connections;
 
-namespace RaftStore.Server.Tests.Hosting;
+namespace RaftStore.Server.Tests.Connections;
 
 public sealed class ConnectionPermitsTests
 {

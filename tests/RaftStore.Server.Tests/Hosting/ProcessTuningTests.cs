@@ -1,7 +1,7 @@
 using System.Globalization;
 using RaftStore.Daemon;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 /// <summary>They run alone, because other tests start nodes, which change the policy of the whole process.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]

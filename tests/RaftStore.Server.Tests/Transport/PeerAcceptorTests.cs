@@ -4,7 +4,7 @@ using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 using RaftStore.Node.Messages;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 /// <summary>What strangers and damaged peers can do on the peer port: nothing.</summary>
 public sealed class PeerAcceptorTests

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Settings;
 
-namespace RaftStore.Server.Tests.Joining;
+namespace RaftStore.Server.Tests.Bootstrap;
 
 public sealed class DnsServerResolverTests
 {

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 
-namespace RaftStore.Server.Tests.Limits;
+namespace RaftStore.Server.Tests.Connections;
 
 /// <summary>Floods of HTTP/2 frames, and busy clients that must not be taken for one.</summary>
 public sealed class FrameBudgetTests

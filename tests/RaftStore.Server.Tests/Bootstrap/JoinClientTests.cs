@@ -6,7 +6,7 @@ using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon.CommandLine;
 
-namespace RaftStore.Server.Tests.Joining;
+namespace RaftStore.Server.Tests.Bootstrap;
 
 public sealed class JoinClientTests
 {

@@ -15,7 +15,7 @@ using RaftStore.Raft.Membership;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 /// <summary>The peer connections of one formed node, on a loopback port. There is no node behind them; frames and events are put into lists.</summary>
 internal sealed class PeerNodeHarness : IDisposable

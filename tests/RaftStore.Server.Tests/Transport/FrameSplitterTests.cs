@@ -1,7 +1,7 @@
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 public sealed class FrameSplitterTests
 {

@@ -2,7 +2,7 @@ using System.IO.Pipelines;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Connections;
 
-namespace RaftStore.Server.Tests.Hosting;
+namespace RaftStore.Server.Tests.Connections;
 
 public sealed class ClientInputTests
 {

@@ -1,6 +1,6 @@
 using RaftStore.Server.Connections;
 
-namespace RaftStore.Server.Tests.Hosting;
+namespace RaftStore.Server.Tests.Connections;
 
 public sealed class OpenFilesTests
 {

@@ -2,7 +2,7 @@ using RaftStore.Cluster.Transport;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 /// <summary>The bytes of the messages before the first frame. Every version must be able to read those of every other, to find out which version both
 /// support.</summary>

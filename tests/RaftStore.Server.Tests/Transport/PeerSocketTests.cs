@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using RaftStore.Cluster.Transport;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 public sealed class PeerSocketTests
 {

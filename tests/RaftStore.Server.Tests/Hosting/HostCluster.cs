@@ -9,7 +9,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 /// <summary>Node hosts in one process, on loopback, with real directories, logs and sockets.</summary>
 internal sealed class HostCluster : IAsyncDisposable
@@ -111,7 +111,7 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public async Task<string?> GetAsync(string name, string key)
     {
-        Node.Replica replica = _hosts[name].Replica!;
+        Node.Runtime.Replica replica = _hosts[name].Replica!;
         long deadlineMs = NodeClock.SystemMs + 30_000;
         RefusalReason refusal;
         do

@@ -8,7 +8,7 @@ using RaftStore.Server.Connections;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Limits;
 
-namespace RaftStore.Server.Tests.Hosting;
+namespace RaftStore.Server.Tests.Connections;
 
 public sealed class ClientOutputTests
 {

@@ -4,7 +4,7 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Daemon;
 using RaftStore.Services.Status;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class EventIdTests
 {

@@ -7,7 +7,7 @@ using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Services.Members;
 
-namespace RaftStore.Server.Tests.Peers;
+namespace RaftStore.Server.Tests.Transport;
 
 public sealed class ProbeClientTests
 {
@@ -68,9 +68,9 @@ public sealed class ProbeClientTests
         PeerProbe nobody = await PeerProbe.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerMeter()));
 
         Assert.Null(wrong.Node);
-        Assert.Contains("not those of a RaftStore peer", wrong.Trouble, StringComparison.Ordinal);
+        Assert.Contains("not those of a RaftStore peer", wrong.Error, StringComparison.Ordinal);
         Assert.Null(nobody.Node);
-        Assert.NotEmpty(nobody.Trouble);
+        Assert.NotEmpty(nobody.Error);
     }
 
     [Theory]

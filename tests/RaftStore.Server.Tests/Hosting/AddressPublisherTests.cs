@@ -3,7 +3,7 @@ using RaftStore.Node.Handshakes;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class AddressPublisherTests
 {

@@ -4,7 +4,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
 using RaftStore.Server.Tests.Support;
 
-namespace RaftStore.Server.Tests.Startup;
+namespace RaftStore.Server.Tests.Hosting;
 
 /// <summary>The warning before the store is full.</summary>
 public sealed class QuotaAlarmTests
