@@ -1,5 +1,4 @@
 using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node;
 

@@ -1,5 +1,4 @@
 using RaftStore.Raft;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Node;
 

@@ -1,6 +1,5 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node;
 

@@ -1,7 +1,5 @@
-using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node;
 

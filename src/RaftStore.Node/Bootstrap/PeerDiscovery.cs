@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using RaftStore.Node.Messages;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Bootstrap;
 

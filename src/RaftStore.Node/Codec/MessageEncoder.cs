@@ -1,6 +1,5 @@
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;

@@ -4,7 +4,6 @@ using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Protocol;
-using RaftStore.Raft.Roles;
 using RaftStore.Storage;
 
 namespace RaftStore.Node.Corruption;

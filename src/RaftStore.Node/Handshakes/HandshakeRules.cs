@@ -1,4 +1,3 @@
-using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;

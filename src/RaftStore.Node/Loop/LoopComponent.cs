@@ -1,5 +1,3 @@
-using RaftStore.Node.Runtime;
-
 namespace RaftStore.Node.Loop;
 
 /// <summary>One responsibility of the event loop, listed in <see cref="Runtime.LoopComponents"/>. A component overrides the methods that it needs. An iteration

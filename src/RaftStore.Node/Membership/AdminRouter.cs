@@ -2,7 +2,6 @@ using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.ComponentModel;
 using ProtoBuf;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Messages;

@@ -1,5 +1,4 @@
 using ProtoBuf;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Messages;
 

@@ -1,8 +1,6 @@
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Store;
-using RaftStore.Node.Runtime;
 using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;

@@ -2,7 +2,6 @@ using RaftStore.Kv.Store;
 using RaftStore.Node.Jobs;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Runtime;
 

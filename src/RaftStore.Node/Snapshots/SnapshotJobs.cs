@@ -2,7 +2,6 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
-using RaftStore.Raft.Replication;
 using RaftStore.Storage;
 
 namespace RaftStore.Node.Snapshots;

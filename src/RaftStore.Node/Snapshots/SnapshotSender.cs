@@ -1,6 +1,5 @@
 using RaftStore.Node.Codec;
 using RaftStore.Raft;
-using RaftStore.Raft.Replication;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

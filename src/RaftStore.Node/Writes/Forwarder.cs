@@ -5,7 +5,6 @@ using RaftStore.Node.Messages;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Writes;
 

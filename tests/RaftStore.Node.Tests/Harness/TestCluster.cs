@@ -4,7 +4,6 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Roles;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;

@@ -2,7 +2,6 @@ using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Roles;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;

@@ -4,7 +4,6 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
-using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
