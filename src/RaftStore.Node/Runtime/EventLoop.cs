@@ -5,8 +5,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Runs one iteration at a time: handles the inputs, ticks the core, processes its <see cref="Raft.State.Ready"/>, and applies committed entries for a few
-/// milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
+/// <summary>Runs one iteration at a time: handles the inputs, ticks the core, processes its <see cref="Raft.State.Ready"/>, and applies committed entries for a
+/// few milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {
     /// <summary>The core's clock needs no finer steps: the shortest time it measures is a heartbeat.</summary>

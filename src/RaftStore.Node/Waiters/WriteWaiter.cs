@@ -1,4 +1,3 @@
-using RaftStore.Node.Writes;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Waiters;
@@ -50,7 +49,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>While forwarded, when it was sent, on the event loop's clock in milliseconds.</summary>
     public long ForwardedMs { get; set; }
 
-    /// <summary>The next in the same chain of <see cref="WriteTable"/>.</summary>
+    /// <summary>The next in the same chain of <see cref="Writes.WriteTable"/>.</summary>
     public WriteWaiter? TableNext { get; set; }
 
     /// <summary>The outcome to deliver once the write is visible to readers.</summary>

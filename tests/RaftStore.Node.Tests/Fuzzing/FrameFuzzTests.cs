@@ -27,7 +27,7 @@ public sealed class FrameFuzzTests
     }
 
     [Fact]
-    public void FormationMessages_AnyBytes_AreDecodedOrRefused()
+    public void BootstrapMessages_AnyBytes_AreDecodedOrRefused()
     {
         BootstrapProtocol protocol = new("n1", FrameSamples.Members, null, () => 7);
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
