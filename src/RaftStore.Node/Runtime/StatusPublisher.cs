@@ -3,7 +3,6 @@ using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
 using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Roles;
 
 namespace RaftStore.Node.Runtime;
 
