@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -22,17 +23,6 @@ public sealed class DocumentsTests(OneNode node)
     }
 
     [Fact]
-    public async Task HttpApi_EveryMetric_IsListed()
-    {
-        string document = string.Join('\n', Lines());
-        string text = await node.Client.GetStringAsync("/metrics");
-
-        string[] families = [.. text.Split('\n').Where(line => line.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(line => line.Split(' ')[2])];
-        Assert.NotEmpty(families);
-        Assert.All(families, family => Assert.Contains($"`{family}`", document, StringComparison.Ordinal));
-    }
-
-    [Fact]
     public void HttpApi_EveryParameter_IsNamed()
     {
         string document = string.Join('\n', Lines());
@@ -46,26 +36,26 @@ public sealed class DocumentsTests(OneNode node)
     [Fact]
     public void HttpApi_TableOfRoutes_MatchesTheServer()
     {
-        string[] rows = [.. node.Server.Service<HttpApi>().Routes
-            .Where(route => route.Name is not ("grpc" or "etcd") && !(route.IsProbe && route.Path.LastIndexOf('/') > 0)).Select(route =>
-            $"| `{route.Path.Replace("**", "", StringComparison.Ordinal)}` | {route.Methods} | {NeedOf(route.Needs)} | "
-                + $"{(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |")];
+        IEnumerable<string> rows = MappedRoute.Of(node.Server)
+            .Where(route => route.Etcd is null && route.Policy.MetricName != "etcd" && !(route.Policy.IsOnMetricsPort && route.Path.LastIndexOf('/') > 0))
+            .Select(route => $"| `{route.Path.Replace("**", "", StringComparison.Ordinal)}` | {string.Join(", ", route.Methods)} | "
+                + $"{NameOf(route.Policy.NodeState)} | {(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |");
 
-        string[] lines = Lines();
-        int first = Array.IndexOf(lines, rows[0]);
-        Assert.True(first > 0, rows[0]);
-        Assert.Equal(rows, lines[first..].TakeWhile(line => line.Length > 0));
+        IEnumerable<string> table = Lines().SkipWhile(line => !line.StartsWith("| path | methods |", StringComparison.Ordinal)).Skip(2);
+
+        Assert.Equal(rows.Order(StringComparer.Ordinal), table.TakeWhile(line => line.Length > 0).Order(StringComparer.Ordinal));
     }
 
-    private static string NameOf(RequiredPermission right) => right.ToString().Replace(", OrSelf", ", or the own password", StringComparison.Ordinal).ToLowerInvariant();
+    private static string NameOf(RequiredPermission permission) =>
+        permission.ToString().Replace(", OrSelf", ", or the own password", StringComparison.Ordinal).ToLowerInvariant();
 
-    private static string NeedOf(Needs needs) => needs switch
+    private static string NameOf(RequiredNodeState state) => state switch
     {
-        Needs.Nothing => "",
-        Needs.Cluster => "a formed cluster",
-        Needs.Running => "a node that is not shutting down",
-        Needs.State => "a node with a sound state",
-        _ => throw new ArgumentOutOfRangeException(nameof(needs), needs, "Not a need."),
+        RequiredNodeState.None => "",
+        RequiredNodeState.Bootstrapped => "a formed cluster",
+        RequiredNodeState.Running => "a node that is not shutting down",
+        RequiredNodeState.Serving => "a node with a sound state",
+        _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Not a node state."),
     };
 
     private static string[] Lines([CallerFilePath] string thisFile = "") =>

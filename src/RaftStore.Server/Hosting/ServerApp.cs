@@ -44,9 +44,6 @@ internal static class ServerApp
     /// <summary>A process with little memory reads ahead so little that this many connections with unfinished requests fill a sixteenth of it.</summary>
     private const int UnfinishedRequests = 2000;
 
-    /// <summary>Space for a key, and for what surrounds a value, in a gRPC message.</summary>
-    private const int MessageOverheadBytes = 2 * HardLimits.MaxKeyBytes;
-
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>If a body or a response is transferred more slowly than this, the server aborts it after a grace period.</summary>
@@ -76,17 +73,11 @@ internal static class ServerApp
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton(host);
         builder.Services.AddSingleton<IHostLifetime, EmbeddedLifetime>();
-        builder.Services.AddSingleton(new BodyReader(settings));
         builder.Services.AddSingleton<ClientLimits>();
         builder.Services.AddSingleton<ClientConnections>();
         builder.Services.AddSingleton<Permissions>();
         builder.Services.AddSingleton<Passwords>();
         builder.Services.AddSingleton<Authenticator>();
-        builder.Services.AddSingleton<RequestAuthenticator>();
-        builder.Services.AddSingleton(services => new AccessControl(services.GetRequiredService<RequestAuthenticator>(),
-            services.GetRequiredService<Permissions>(),
-            services.GetRequiredService<ClientLimits>(), settings.Audit is { } audit
-                ? new AuditLog(audit, settings.Name, services.GetRequiredService<ILoggerFactory>().CreateLogger("RaftStore.Audit")) : null));
         builder.Services.AddSingleton<NodeQuota>();
         builder.Services.AddSingleton<NodeService>();
         builder.Services.AddSingleton<KvService>();
@@ -97,20 +88,16 @@ internal static class ServerApp
         builder.Services.AddSingleton<MemberService>();
         builder.Services.AddSingleton<AuthService>();
         builder.Services.AddSingleton<BackupService>();
-        builder.Services.AddSingleton<EtcdApi>();
-        builder.Services.AddSingleton<IServiceMethodProvider<EtcdApi>>(services => services.GetRequiredService<EtcdApi>());
-        builder.Services.AddSingleton<HttpApi>();
-        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageOverheadBytes);
-        builder.Services.AddOptions<GrpcServiceOptions>().PostConfigure<KvService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
+        builder.Services.AddApi();
+        if (settings.Audit is { } audit)
+        {
+            builder.Services.AddSingleton(_ => new AuditLog(audit, settings.Name, loggers.CreateLogger("RaftStore.Audit")));
+        }
 
         // By then every request has its outcome. What is left are clients that do not finish sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
-        app.Use(app.Services.GetRequiredService<HttpApi>().Before);
-
-        // Only what that passes on needs routing.
-        app.UseRouting();
-        app.MapGrpcService<EtcdApi>();
+        app.UseApi();
         return app;
     }
 

@@ -1,29 +1,39 @@
-using RaftStore.Server.Api.Http;
+using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>A request on its way to the handler of its route.</summary>
-/// <param name="target">Its raw target.</param>
-/// <param name="route">The route that it matched.</param>
-/// <param name="caller">Who sent it.</param>
-/// <param name="guard">What its headers require of a write; null for nothing.</param>
-/// <param name="audit">Its entry in the audit log; null for none.</param>
-internal readonly struct ApiRequest(RequestTarget target, ApiRoute route, Caller caller, WriteGuard? guard = null, AuditEntry? audit = null)
+/// <summary>What the middleware knows about a request. It is a feature of the <see cref="HttpContext"/>.</summary>
+/// <param name="Target">The raw request target. Handlers take keys and names from it, never from the decoded path.</param>
+/// <param name="Route">The policy of the request's endpoint.</param>
+internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Route)
 {
-    /// <summary>Its raw target.</summary>
-    public RequestTarget Target => target;
+    /// <summary>The permission that the request requires: that of its endpoint, unless the handler asks for more.</summary>
+    public RequiredPermission Permission { get; init; } = Route.Permission!.Value;
 
-    /// <summary>The route that it matched.</summary>
-    public ApiRoute Route { get; } = route;
+    /// <summary>The 405 error, if the path has endpoints only for other methods.</summary>
+    public Problem? WrongMethod { get; init; }
 
-    /// <summary>Who sent it.</summary>
-    public Caller Caller => caller;
+    /// <summary>Who sent the request.</summary>
+    public Caller Caller { get; set; }
 
-    /// <summary>The permission that it needs: that of its route, unless the handler asks for more.</summary>
-    public RequiredPermission Permission { get; init; } = route.Permission;
+    /// <summary>The idempotency key and the fence from the headers; null if there are none.</summary>
+    public WriteGuard? Guard { get; set; }
 
-    /// <summary>The call to the service, with the sender and that permission.</summary>
-    public ServiceCall Call => new(caller, Permission) { Guard = guard, Audit = audit };
+    /// <summary>The request's entry in the audit log; null if it has none.</summary>
+    public AuditEntry? Audit { get; set; }
+
+    /// <summary>The error that middleware or the handler returned. <see cref="RequestScopeMiddleware"/> writes it.</summary>
+    public Problem? Problem { get; set; }
+
+    /// <summary>The context for calls to the services.</summary>
+    public ServiceCall Call => new(Caller, Permission) { Guard = Guard, Audit = Audit };
+
+    /// <summary>True if anybody could have sent the request, so it must not take shared memory.</summary>
+    public bool IsPublic => Permission == RequiredPermission.None || Caller.Refusal is not null;
+
+    /// <summary>The feature of a request that has passed <see cref="ExactRoutingMiddleware"/>.</summary>
+    public static ApiRequest Of(HttpContext context) => context.Features.GetRequiredFeature<ApiRequest>();
 }

@@ -13,7 +13,7 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 
     private readonly List<byte[]> _pieces = [];
     private byte[] _whole = [];
-    private int _roomBytes;
+    private int _prefixBytes;
     private int _length;
 
     /// <summary>Bytes of the body so far.</summary>
@@ -23,19 +23,19 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
     public ArrivingBody Arrival { get; } = new();
 
     /// <summary>The complete body; valid until <see cref="Dispose"/>.</summary>
-    public ReadOnlyMemory<byte> Bytes => _whole.AsMemory(_roomBytes, _length);
+    public ReadOnlyMemory<byte> Bytes => _whole.AsMemory(_prefixBytes, _length);
 
-    /// <summary>The complete body with the room in front of it, to write there; valid until <see cref="Dispose"/>.</summary>
-    public Memory<byte> WithRoom => _whole.AsMemory(0, _roomBytes + _length);
+    /// <summary>The complete body with the writable prefix in front of it; valid until <see cref="Dispose"/>.</summary>
+    public Memory<byte> WithPrefix => _whole.AsMemory(0, _prefixBytes + _length);
 
     /// <summary>Starts a body.</summary>
-    /// <param name="roomBytes">Room to leave in front of it.</param>
+    /// <param name="prefixBytes">Free bytes to leave in front of the body.</param>
     /// <param name="reader">Where it comes from.</param>
     /// <param name="client">The client's address.</param>
-    public void Begin(int roomBytes, PipeReader reader, IPAddress? client)
+    public void Begin(int prefixBytes, PipeReader reader, IPAddress? client)
     {
         Arrival.Begin(reader, client);
-        _roomBytes = roomBytes;
+        _prefixBytes = prefixBytes;
         _length = 0;
     }
 
@@ -60,8 +60,8 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
         }
 
         _length = (int)bytes.Length;
-        _whole = ArrayPool<byte>.Shared.Rent(_roomBytes + _length);
-        bytes.CopyTo(_whole.AsSpan(_roomBytes));
+        _whole = ArrayPool<byte>.Shared.Rent(_prefixBytes + _length);
+        bytes.CopyTo(_whole.AsSpan(_prefixBytes));
         return true;
     }
 
@@ -107,8 +107,8 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 
     private void Join()
     {
-        _whole = ArrayPool<byte>.Shared.Rent(_roomBytes + _length);
-        Span<byte> rest = _whole.AsSpan(_roomBytes, _length);
+        _whole = ArrayPool<byte>.Shared.Rent(_prefixBytes + _length);
+        Span<byte> rest = _whole.AsSpan(_prefixBytes, _length);
         foreach (byte[] piece in _pieces)
         {
             int count = Math.Min(rest.Length, PieceBytes);

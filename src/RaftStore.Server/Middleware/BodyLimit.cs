@@ -2,12 +2,12 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The longest body that a route takes.</summary>
+/// <summary>Checks a body's length against an endpoint's limit.</summary>
 /// <param name="bytes">The length that a body has, or will have.</param>
-/// <returns>Null if it may be that long; otherwise the error to answer with.</returns>
+/// <returns>Null if it may be that long; otherwise the error to respond with.</returns>
 internal delegate ValueTask<Problem?> BodyLimit(long bytes);
 
-/// <summary>Limits for bodies that are not values.</summary>
+/// <summary>Limits for JSON bodies.</summary>
 internal static class BodyLimits
 {
     /// <summary>For a JSON document with a few settings or addresses.</summary>

@@ -3,20 +3,19 @@ using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Reads the bodies of all requests. Each route names the longest one that it takes (<see cref="ApiRoute.BodyLimit"/>); all of them share the memory
+/// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all of them share the memory
 /// for bodies that are still arriving.</summary>
 internal sealed class BodyReader(ServerSettings settings) : IDisposable
 {
-    /// <summary>How long an answer has to reach the client before its connection is aborted.</summary>
-    private static readonly TimeSpan TimeToAnswer = TimeSpan.FromMilliseconds(100);
+    /// <summary>How long a response has to reach the client before its connection is aborted.</summary>
+    private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly RequestBodyBudget _arriving = new(
-        RequestBodyBudget.BytesMaxFor(settings.MaxMemoryBytes), TimeProvider.System, () => GC.GetTotalMemory(false) > settings.MaxMemoryBytes / 4 * 3);
+        RequestBodyBudget.MaxBytesFor(settings.MaxMemoryBytes), TimeProvider.System, () => GC.GetTotalMemory(false) > settings.MaxMemoryBytes / 4 * 3);
 
     /// <summary>Bytes of the bodies that have arrived in part.</summary>
     public long ArrivingBytes => _arriving.Bytes;
@@ -28,24 +27,24 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     public void Dispose() => _arriving.Dispose();
 
     /// <summary>Reads a whole JSON document, without parsing it.</summary>
-    /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to answer with.</returns>
-    public ValueTask<Problem?> ReadJsonAsync(HttpContext context, ApiRoute route, BodyBuffer body) => MediaTypes.IsJson(context.Request.ContentType)
+    /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to respond with.</returns>
+    public ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy route, BodyBuffer body) => MediaTypes.IsJson(context.Request.ContentType)
         ? ReadAsync(context, route, body)
         : ValueTask.FromResult<Problem?>(
             new Problem(ProblemType.UnsupportedMediaType, "The body must be a JSON object, sent with Content-Type: application/json (curl --json does that)."));
 
     /// <summary>Reads a whole body.</summary>
-    /// <param name="roomBytes">Room to leave in front of it.</param>
-    /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to answer with.</returns>
+    /// <param name="prefixBytes">Free bytes to leave in front of the body.</param>
+    /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to respond with.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<Problem?> ReadAsync(HttpContext context, ApiRoute route, BodyBuffer body, int roomBytes = 0)
+    public async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy route, BodyBuffer body, int prefixBytes = 0)
     {
         HttpRequest http = context.Request;
         if (http.ContentLength is { } announced && await route.BodyLimit(announced) is { } refused)
         {
             if (http.Headers.Expect.Count == 0)
             {
-                LiftTheServersLimit(context);
+                RemoveKestrelLimit(context);
             }
             else
             {
@@ -59,20 +58,20 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
         if (http.ContentLength is not { } length || length > settings.MaxValueBytes)
         {
             // The server's limit is for values of a known length. It includes the framing of chunks, and so would refuse values just below ours.
-            LiftTheServersLimit(context);
+            RemoveKestrelLimit(context);
         }
 
         PipeReader reader = http.BodyReader;
-        body.Begin(roomBytes, reader, context.Connection.RemoteIpAddress);
+        body.Begin(prefixBytes, reader, context.Connection.RemoteIpAddress);
         while (true)
         {
             ReadResult result = await reader.ReadBodyAsync();
             ReadOnlySequence<byte> bytes = result.Buffer;
             Problem? tooLong = await route.BodyLimit(body.Length + bytes.Length);
             bool taken = tooLong is null && !result.IsCanceled && body.TryAppend(bytes, result.IsCompleted);
-            for (int chance = 0; tooLong is null && !taken && body.Arrival.GivenUp is null && chance < RequestBodyBudget.MaxChances; chance++)
+            for (int retry = 0; tooLong is null && !taken && body.Arrival.AbortReason is null && retry < RequestBodyBudget.MaxRetries; retry++)
             {
-                await _arriving.NextChanceAsync();
+                await _arriving.WaitForRetryAsync();
                 taken = body.TryAppend(bytes, result.IsCompleted);
             }
 
@@ -87,7 +86,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
                 // The server would hold the connection for five more seconds to read the rest of the body, which may never come.
                 context.Response.Headers.Connection = "close";
                 context.Response.OnCompleted(AbortSoonAsync, context);
-                return body.Arrival.GivenUp ?? new Problem(ProblemType.Overloaded, "Too many long values are arriving at once. Try again later.");
+                return body.Arrival.AbortReason ?? new Problem(ProblemType.Overloaded, "Too many long values are arriving at once. Try again later.");
             }
 
             if (result.IsCompleted)
@@ -99,13 +98,13 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
     private static async Task AbortSoonAsync(object context)
     {
-        await Task.Delay(TimeToAnswer);
+        await Task.Delay(AbortDelay);
         ((HttpContext)context).Abort();
     }
 
     /// <summary>Removes the server's own limit for this body. We count bytes ourselves. After a refusal, the server reads and discards the rest for up to
-    /// five seconds, so that a client that sends everything before it reads gets an answer instead of a connection reset.</summary>
-    private static void LiftTheServersLimit(HttpContext context)
+    /// five seconds, so that a client that sends everything before it reads gets a response instead of a connection reset.</summary>
+    private static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)
         {

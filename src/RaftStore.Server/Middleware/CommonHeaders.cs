@@ -1,13 +1,14 @@
 using System.Globalization;
+using RaftStore.Cluster.Settings;
 using RaftStore.Raft;
 using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Sets the headers that every answer has.</summary>
-internal sealed class CommonHeaders(NodeService host, string nodeName)
+/// <summary>Sets the headers that every response has.</summary>
+internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
 {
-    /// <summary>In an answer, this node's cluster; in a request, the cluster that the client wants.</summary>
+    /// <summary>In a response, this node's cluster; in a request, the cluster that the client wants.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     private const string RevisionHeader = "RaftStore-Revision";
@@ -16,24 +17,24 @@ internal sealed class CommonHeaders(NodeService host, string nodeName)
     private const string TermHeader = "RaftStore-Term";
 
     /// <summary>Cached texts for leader and term: they change with an election or the members, not with every request.</summary>
-    private LeaderTexts _texts = LeaderTexts.Nobody;
+    private LeaderTexts _texts = LeaderTexts.Unknown;
 
     /// <summary>The id of this node's cluster, which never changes; null until it is formed.</summary>
     private string? _clusterText;
 
     /// <inheritdoc cref="_clusterText"/>
-    public string? ClusterText => _clusterText ??= host.Cluster == ClusterId.None ? null : host.Cluster.ToString();
+    public string? ClusterText => _clusterText ??= node.Cluster == ClusterId.None ? null : node.Cluster.ToString();
 
-    /// <summary>Sets them with this node's latest revision.</summary>
-    public void Apply(HttpResponse response) => Apply(response, host.View?.Revision ?? 0);
+    /// <summary>Sets the headers, with this node's latest revision.</summary>
+    public void Apply(HttpResponse response) => Apply(response, node.View?.Revision ?? 0);
 
-    /// <summary>Sets them with the revision that the answer refers to.</summary>
+    /// <summary>Sets the headers, with the revision that the response refers to.</summary>
     public void Apply(HttpResponse response, long revision)
     {
         LeaderTexts texts = Current();
         IHeaderDictionary headers = response.Headers;
         headers[RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
-        headers[NodeHeader] = nodeName;
+        headers[NodeHeader] = settings.Name;
         headers[TermHeader] = texts.TermText;
         if (ClusterText is { } cluster)
         {
@@ -52,7 +53,7 @@ internal sealed class CommonHeaders(NodeService host, string nodeName)
     private LeaderTexts Current()
     {
         LeaderTexts texts = _texts;
-        if (host.StatusOrNull is { } status && !texts.Fit(status))
+        if (node.StatusOrNull is { } status && !texts.Matches(status))
         {
             texts = new LeaderTexts(status);
             _texts = texts;

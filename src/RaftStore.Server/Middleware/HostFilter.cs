@@ -37,7 +37,7 @@ internal sealed class HostFilter
     public bool Allows(HttpContext context) =>
         HttpProtocol.IsHttp2(context.Request.Protocol) || Allows(context.Request.Headers.Host) || Http2Detection.IsTls(context);
 
-    /// <summary>True if this header is none, an IP address, or one of this node's names.</summary>
+    /// <summary>True if the Host header is missing, an IP address, or one of this node's names.</summary>
     public bool Allows(string? header)
     {
         ReadOnlySpan<char> host = WithoutPort(header);

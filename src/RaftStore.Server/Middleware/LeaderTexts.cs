@@ -11,7 +11,7 @@ namespace RaftStore.Server.Middleware;
 internal sealed class LeaderTexts
 {
     /// <summary>The texts while nothing is known.</summary>
-    public static readonly LeaderTexts Nobody = new();
+    public static readonly LeaderTexts Unknown = new();
 
     private readonly NodeId _leader;
     private readonly long _term;
@@ -36,5 +36,5 @@ internal sealed class LeaderTexts
     public string TermText { get; }
 
     /// <summary>True if the texts still match the status.</summary>
-    public bool Fit(NodeStatus status) => status.Leader == _leader && status.Term == _term && ReferenceEquals(status.Configuration, _members);
+    public bool Matches(NodeStatus status) => status.Leader == _leader && status.Term == _term && ReferenceEquals(status.Configuration, _members);
 }

@@ -4,11 +4,11 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Locks' names, percent-encoded in a path or a header.</summary>
+/// <summary>Lock names, percent-encoded in a path or a header.</summary>
 internal static class LockNames
 {
     /// <summary>Decodes a name.</summary>
-    /// <returns>False if it is none.</returns>
+    /// <returns>False if the text is not a valid name.</returns>
     public static bool TryDecode(ReadOnlySpan<char> text, out string name)
     {
         byte[] bytes = new byte[LockClaim.MaxTextBytes];

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
-using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
@@ -19,7 +18,7 @@ internal static class ProblemWriter
     public static void Write(HttpContext context, Problem problem, string? leader)
     {
         HttpResponse response = context.Response;
-        if (GuardHeaders.IsRepeatable(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
+        if (WriteGuardMiddleware.IsIdempotent(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
         {
             // This try did not reach the log, which knows whether an earlier one with the same key was applied.
             problem = problem with { IsOutcomeUnknown = true };

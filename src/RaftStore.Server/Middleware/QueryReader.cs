@@ -1,4 +1,3 @@
-using RaftStore.Server.Api.Http;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
@@ -17,6 +16,15 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
     /// <summary>False for <c>name</c> alone, true for <c>name=</c>.</summary>
     public bool HasValue { get; private set; }
 
+    /// <summary>The error for an unknown parameter.</summary>
+    public static Problem Unknown(ReadOnlySpan<char> name)
+    {
+        string shown = name.Length <= 64 ? name.ToString() : string.Concat(name[..64], "…");
+        return shown == "force"
+            ? new Problem(ProblemType.NotSupported, $"This version does not support the parameter '{shown}' yet. Nothing was done.")
+            : new Problem(ProblemType.InvalidParameter, $"'{shown}' is not a parameter of this request.");
+    }
+
     /// <summary>Reads a query that may have one flag and nothing else.</summary>
     /// <param name="known">The flag; null if the query must be empty.</param>
     /// <returns>What is wrong with it, or null.</returns>
@@ -28,7 +36,7 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
         {
             if (known is null || !query.Name.SequenceEqual(known))
             {
-                return KvParameterNames.Unknown(query.Name);
+                return Unknown(query.Name);
             }
 
             isSet = !query.HasValue || query.Value is "true";
@@ -41,12 +49,12 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
         return null;
     }
 
-    /// <summary>Moves to the next parameter. Skips empty ones (<c>&amp;&amp;</c>), and the one that <see cref="LeaderRedirect"/>
+    /// <summary>Moves to the next parameter. Skips empty ones (<c>&amp;&amp;</c>), and the one that <see cref="LeaderRedirectMiddleware"/>
     /// reads for all routes.</summary>
     public bool Next()
     {
         bool found = Move();
-        while (found && Name is LeaderRedirect.Parameter)
+        while (found && Name is LeaderRedirectMiddleware.Parameter)
         {
             found = Move();
         }

@@ -3,54 +3,54 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Api.Http;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Reads the credentials of an HTTP or gRPC request, and has the <see cref="Authenticator"/> check them.</summary>
+/// <summary>Reads the credentials of an HTTP or gRPC request, and passes them to the <see cref="Authenticator"/>.</summary>
 internal sealed class RequestAuthenticator(Authenticator authenticator, Permissions permissions, ServerSettings settings)
 {
-    /// <summary>Where etcd's clients put their token.</summary>
+    /// <summary>The header with the token of etcd's clients.</summary>
     private const string EtcdHeader = "token";
 
     private const string Basic = "Basic ";
 
-    /// <summary>True if nobody but this machine is served until somebody turns on the checks: others could reach the node, and it would not ask them who they
-    /// are.</summary>
+    /// <summary>True if other machines can reach the node without a client certificate. It then serves only its own machine until authentication is
+    /// enabled.</summary>
     private readonly bool _isOpenToOthers = settings is { IsInsecure: false, RequiresClientCertificates: false }
         && !settings.Listen.All(url => new Uri(url).IsLoopback);
 
-    /// <summary>Finds out who sends a request.</summary>
-    /// <param name="route">If it needs no permission, it does not matter who sends it.</param>
-    /// <returns>The caller, or what is wrong with what they have shown.</returns>
-    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, ApiRoute route)
+    /// <summary>Authenticates a request.</summary>
+    /// <param name="request">If it requires no permission, its credentials are ignored.</param>
+    /// <returns>The caller, and the error if the credentials are invalid.</returns>
+    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, ApiRequest request)
     {
         // Not through context.Connection, which every idle watch would keep in memory.
-        Caller nobody = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
-        if (route.Permission == RequiredPermission.None)
+        Caller anonymous = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
+        if (request.Permission == RequiredPermission.None)
         {
-            return new((nobody, null));
+            return new((anonymous, null));
         }
 
         AuthView? rules = permissions.Rules;
         if (_isOpenToOthers && rules is not { IsEnabled: true } && !IsThisMachine(context.Connection))
         {
-            return new((nobody, new Problem(ProblemType.Forbidden,
+            return new((anonymous, new Problem(ProblemType.Forbidden,
                 "Nobody has turned on authentication yet, so this node only serves its own machine. Run 'kvctl auth enable' there.")));
         }
 
         IHeaderDictionary headers = context.Request.Headers;
-        StringValues shown = headers.Authorization is { Count: > 0 } standard ? standard : headers[EtcdHeader];
-        if (shown.Count > 0)
+        StringValues credentials = headers.Authorization is { Count: > 0 } standard ? standard : headers[EtcdHeader];
+        if (credentials.Count > 0)
         {
-            string text = shown.ToString();
+            string text = credentials.ToString();
             return text.StartsWith(Basic, StringComparison.OrdinalIgnoreCase)
-                ? authenticator.LogInAsync(nobody, text[Basic.Length..]) : authenticator.IdentifyAsync(nobody, rules, text, extendsLogin: route.IsEtcd);
+                ? authenticator.LogInAsync(anonymous, text[Basic.Length..])
+                : authenticator.IdentifyAsync(anonymous, rules, text, extendsLogin: request.Route.IsEtcd);
         }
 
-        return new((rules is { IsEnabled: true } ? authenticator.Identify(nobody, rules, context.Connection.ClientCertificate) : nobody, null));
+        return new((rules is { IsEnabled: true } ? authenticator.Identify(anonymous, rules, context.Connection.ClientCertificate) : anonymous, null));
     }
 
     private static bool IsThisMachine(ConnectionInfo connection) => connection.RemoteIpAddress is not { } remote

@@ -4,7 +4,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Limits the memory of bodies that have arrived only in part. A body that stops arriving is aborted. If memory is short, the body that has stalled
-/// longest is aborted to make room for a new one, so that no client can hold memory by never finishing.</summary>
+/// longest is aborted to free memory for a new one, so that no client can hold memory by never finishing.</summary>
 /// <remarks>Kestrel's minimum rate is not enough: it is an average since the request began, so a client that sends a megabyte at once, except for
 /// its last bytes, may then stall for a quarter of an hour.</remarks>
 internal sealed class RequestBodyBudget : IDisposable
@@ -13,13 +13,13 @@ internal sealed class RequestBodyBudget : IDisposable
     public const int StepBytes = 4 << 10;
 
     /// <summary>How often a new body waits for memory before it is refused: less than a second in all.</summary>
-    public const int MaxChances = 3;
+    public const int MaxRetries = 3;
 
     /// <summary>A body without progress for this long is aborted. At 10 kB/s there is progress more than twice a second.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>The same while others are waiting for memory.</summary>
-    private static readonly TimeSpan PatienceWhileShort = TimeSpan.FromMilliseconds(200);
+    /// <summary>The stall timeout while other bodies are waiting for memory.</summary>
+    private static readonly TimeSpan StallTimeoutUnderPressure = TimeSpan.FromMilliseconds(200);
 
     private readonly long _maxBytes;
     private readonly TimeProvider _time;
@@ -41,7 +41,7 @@ internal sealed class RequestBodyBudget : IDisposable
         _maxBytes = maxBytes;
         _time = time;
         _isShortOfMemory = isShortOfMemory;
-        _timer = time.CreateTimer(_ => GiveUpWhatStandsStill(), state: null, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
+        _timer = time.CreateTimer(_ => AbortStalled(), state: null, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
     }
 
     /// <summary>Bytes held now.</summary>
@@ -58,46 +58,46 @@ internal sealed class RequestBodyBudget : IDisposable
 
     /// <summary>The limit for a machine or container with this much memory: a sixteenth of it, 64 MiB at most, but always enough for one body of the
     /// maximum length.</summary>
-    public static long BytesMaxFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
+    public static long MaxBytesFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Completes when a body that makes no progress now may be aborted to make room for another one.</summary>
-    public Task NextChanceAsync() => Task.Delay(PatienceWhileShort, _time);
+    /// <summary>Completes when a body that makes no progress now may be aborted to free memory for another one.</summary>
+    public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another one.</summary>
     /// <returns>False if there is no memory now, or this body itself was aborted.</returns>
     public bool TryReserve(ArrivingBody body, int bytes)
     {
-        if (body.Place.List is null && body.GivenUp is null && _isShortOfMemory())
+        if (body.Node.List is null && body.AbortReason is null && _isShortOfMemory())
         {
-            body.GivenUp = new Problem(
+            body.AbortReason = new Problem(
                 ProblemType.Overloaded, "This node is short of memory, so it takes no long values. Ask another node, or try again later.");
             return false;
         }
 
         lock (_gate)
         {
-            while (_bytes + bytes > _maxBytes && body.GivenUp is null)
+            while (_bytes + bytes > _maxBytes && body.AbortReason is null)
             {
-                if (FindWhoMakesWay(body, bytes) is not { } other)
+                if (FindVictim(body, bytes) is not { } other)
                 {
                     return false;
                 }
 
-                GiveUp(other, ProblemType.Overloaded, "Too many long values are arriving at once, and this one is among the slowest. Try again later.");
+                Abort(other, ProblemType.Overloaded, "Too many long values are arriving at once, and this one is among the slowest. Try again later.");
             }
 
-            if (body.GivenUp is not null)
+            if (body.AbortReason is not null)
             {
                 return false;
             }
 
-            if (body.Place.List is null)
+            if (body.Node.List is null)
             {
-                body.MovedAt = _time.GetTimestamp();
-                _bodies.AddLast(body.Place);
+                body.ProgressTimestamp = _time.GetTimestamp();
+                _bodies.AddLast(body.Node);
             }
 
             Add(body, bytes);
@@ -108,19 +108,19 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>Records how much of a body has arrived.</summary>
     public void Advance(ArrivingBody body, int valueBytes)
     {
-        if (valueBytes - body.BytesWhenMoved < StepBytes)
+        if (valueBytes - body.BytesAtProgress < StepBytes)
         {
             return;
         }
 
         lock (_gate)
         {
-            body.BytesWhenMoved = valueBytes;
-            body.MovedAt = _time.GetTimestamp();
-            if (body.Place.List is not null)
+            body.BytesAtProgress = valueBytes;
+            body.ProgressTimestamp = _time.GetTimestamp();
+            if (body.Node.List is not null)
             {
-                _bodies.Remove(body.Place);
-                _bodies.AddLast(body.Place);
+                _bodies.Remove(body.Node);
+                _bodies.AddLast(body.Node);
             }
         }
     }
@@ -129,7 +129,7 @@ internal sealed class RequestBodyBudget : IDisposable
     public void Leave(ArrivingBody body)
     {
         // Only its own request adds it to the list, so this check needs no lock.
-        if (body.Place.List is not null)
+        if (body.Node.List is not null)
         {
             lock (_gate)
             {
@@ -138,22 +138,22 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    /// <summary>Aborts bodies without progress for <see cref="Patience"/>.</summary>
-    public void GiveUpWhatStandsStill()
+    /// <summary>Aborts bodies without progress for <see cref="StallTimeout"/>.</summary>
+    public void AbortStalled()
     {
         lock (_gate)
         {
-            while (_bodies.First is { Value: var slowest } && HasStoodStillFor(slowest, Patience))
+            while (_bodies.First is { Value: var slowest } && HasStalledFor(slowest, StallTimeout))
             {
-                GiveUp(slowest, ProblemType.RequestTimeout, $"The value stopped arriving: less than {StepBytes} bytes came in {Patience.TotalSeconds} s.");
+                Abort(slowest, ProblemType.RequestTimeout, $"The value stopped arriving: less than {StepBytes} bytes came in {StallTimeout.TotalSeconds} s.");
             }
         }
     }
 
-    private ArrivingBody? FindWhoMakesWay(ArrivingBody newcomer, int bytes)
+    private ArrivingBody? FindVictim(ArrivingBody newcomer, int bytes)
     {
         ArrivingBody? slowest = _bodies.FirstOrDefault(body => body != newcomer);
-        if (slowest is null || HasStoodStillFor(slowest, PatienceWhileShort))
+        if (slowest is null || HasStalledFor(slowest, StallTimeoutUnderPressure))
         {
             return slowest;
         }
@@ -164,11 +164,11 @@ internal sealed class RequestBodyBudget : IDisposable
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }
 
-    private bool HasStoodStillFor(ArrivingBody body, TimeSpan patience) => _time.GetElapsedTime(body.MovedAt) >= patience;
+    private bool HasStalledFor(ArrivingBody body, TimeSpan timeout) => _time.GetElapsedTime(body.ProgressTimestamp) >= timeout;
 
-    private void GiveUp(ArrivingBody body, ProblemType type, string why)
+    private void Abort(ArrivingBody body, ProblemType type, string why)
     {
-        body.GivenUp = new Problem(type, why);
+        body.AbortReason = new Problem(type, why);
         Remove(body);
 
         // This wakes the request, which frees the memory a moment later.
@@ -192,9 +192,9 @@ internal sealed class RequestBodyBudget : IDisposable
 
     private void Remove(ArrivingBody body)
     {
-        if (body.Place.List is not null)
+        if (body.Node.List is not null)
         {
-            _bodies.Remove(body.Place);
+            _bodies.Remove(body.Node);
             Add(body, -body.ReservedBytes);
         }
     }

@@ -11,7 +11,7 @@ namespace RaftStore.Server.Middleware;
 internal static class RequestFraming
 {
     /// <summary>Checks the headers that give the body's length.</summary>
-    /// <returns>Null if they are unambiguous; otherwise the error to answer with, after which the connection is closed.</returns>
+    /// <returns>Null if they are unambiguous; otherwise the error to respond with, after which the connection is closed.</returns>
     public static Problem? Check(HttpContext context)
     {
         IHeaderDictionary headers = context.Request.Headers;

@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Connections;
@@ -5,11 +6,14 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Takes permits for responses of either API. Each lasts until its request ends, and belongs to the connection.</summary>
+/// <summary>Charges responses of either API to the memory budget. A permit lasts until its request ends, and counts against the connection.</summary>
 internal static class ResponseMemory
 {
     /// <summary>How much of a long response is copied out of the store at a time, unless one item is longer, in bytes.</summary>
     public const int ChunkBytes = 64 << 10;
+
+    /// <summary>When to flush: half of what Kestrel buffers before it waits for the client.</summary>
+    private const int SendBytes = 32 << 10;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
@@ -21,7 +25,7 @@ internal static class ResponseMemory
     public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0
         ? null : Keep(responses, context, bytes, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
 
-    /// <summary>Counts memory that the response has already taken. It must not wait with that.</summary>
+    /// <summary>Charges memory that the response already holds. It does not wait, because that would hold the memory longer.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
@@ -51,6 +55,12 @@ internal static class ResponseMemory
         cursor.Reset();
         return extent;
     }
+
+    /// <summary>Flushes if enough is written, and waits for a client that reads more slowly.</summary>
+    /// <returns>False if the client has disconnected.</returns>
+    public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
+
+    private static async ValueTask<bool> FlushAsync(PipeWriter writer) => !(await writer.FlushAsync()).IsCompleted;
 
     private static Problem? Keep(MemoryLimiter responses, HttpContext context, long bytes, MemoryLimiter.Permit? permit)
     {

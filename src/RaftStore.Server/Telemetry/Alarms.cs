@@ -4,19 +4,19 @@ using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>etcd's alarms. Its tools take a member with any alarm for unhealthy, so a store that is only nearly full has none.</summary>
+/// <summary>etcd's alarms. Its tools consider a member with any alarm unhealthy, so a store that is only nearly full has none.</summary>
 internal static class Alarms
 {
-    /// <summary>Those that are active on a node: puts are refused for lack of room, or its data is wrong.</summary>
-    public static IEnumerable<AlarmType> Of(NodeService host)
+    /// <summary>The alarms that are active on a node: puts are rejected for lack of space, or its data is corrupt.</summary>
+    public static IEnumerable<AlarmType> Of(NodeService node)
     {
         // One value that is far too long does not make the store full.
-        if (host.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUse.Of(view, ownBytes: 0).IsNearlyFull)))
+        if (node.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUse.Of(view, ownBytes: 0).IsNearlyFull)))
         {
             yield return AlarmType.Nospace;
         }
 
-        if (host.Status.Divergence is not null)
+        if (node.Status.Divergence is not null)
         {
             yield return AlarmType.Corrupt;
         }

@@ -48,7 +48,7 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
 
     /// <summary>Counts an HTTP/2 stream of an unauthenticated client.</summary>
     /// <returns>False if its address opens too many.</returns>
-    public bool TakeStrangerStream(ClientId client) => Has(_unauthenticated, client, permits: 1);
+    public bool TakeUnauthenticatedStream(ClientId client) => Has(_unauthenticated, client, permits: 1);
 
     /// <summary>Counts what a client has sent or received. It may be more than the client had left; then it must wait until that is made up for.</summary>
     public void CountBytes(ClientId client, long bytes)

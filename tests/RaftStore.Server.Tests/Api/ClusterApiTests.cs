@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text.Json.Nodes;
-using RaftStore.Server.Metrics;
+using RaftStore.Server.Telemetry;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
@@ -132,7 +132,7 @@ public sealed class ClusterApiTests(OneNode node)
         using HttpResponseMessage answer = await node.Client.GetAsync("/metrics");
         string text = await answer.Content.ReadAsStringAsync();
 
-        Assert.Equal(PrometheusText.MediaType, answer.Content.Headers.ContentType?.ToString());
+        Assert.Equal(PrometheusExporter.MediaType, answer.Content.Headers.ContentType?.ToString());
         Assert.All(text.Split('\n', StringSplitOptions.RemoveEmptyEntries),
             line => Assert.Matches(@"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z]+=""[^""]*""(,[a-z]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$", line));
         Assert.Contains("raftstore_raft_role{group=\"0\",role=\"leader\"} 1\n", text, StringComparison.Ordinal);

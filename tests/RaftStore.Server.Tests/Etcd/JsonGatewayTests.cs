@@ -145,7 +145,7 @@ public sealed class JsonGatewayTests(OneNode node)
     [Fact]
     public async Task EveryMethod_EmptyRequest_IsUnderstood()
     {
-        IEnumerable<string> paths = node.Server.Service<EtcdApi>().Routes.Where(route => route.Path.StartsWith("/v3/", StringComparison.Ordinal))
+        IEnumerable<string> paths = MappedRoute.Of(node.Server).Where(route => route.Path.StartsWith("/v3/", StringComparison.Ordinal))
             .Select(route => route.Path);
         Assert.NotEmpty(paths);
 

@@ -91,9 +91,9 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     [Fact]
     public async Task OwnApi_ExtremeRequests_NeverFailInside()
     {
-        foreach (ApiRoute route in _server.Service<HttpApi>().Routes.Where(route => route.Name is not ("grpc" or "etcd")))
+        foreach (MappedRoute route in MappedRoute.Of(_server).Where(route => route.Etcd is null && route.Policy.MetricName != "etcd"))
         {
-            await SendAsync(route.Methods.Split(", ").Where(method => method != "HEAD").SelectMany(method => Variations(route, method)));
+            await SendAsync(route.Methods.Where(method => method != "HEAD").SelectMany(method => Variations(route, method)));
         }
 
         await AssertNoFailureAsync();
@@ -102,12 +102,11 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     [Fact]
     public async Task EtcdApi_ExtremeRequests_NeverFailInside()
     {
-        IReadOnlyList<ApiRoute> routes = _server.Service<HttpApi>().Routes;
+        IReadOnlyList<MappedRoute> routes = MappedRoute.Of(_server);
         foreach (FieldInfo field in typeof(EtcdMethods).GetFields())
         {
-            // The route of a gRPC method is followed by those of the JSON gateway.
             string path = ((IMethod)field.GetValue(null)!).FullName;
-            string? gateway = routes.SkipWhile(route => route.Path != path).ElementAt(1) is { Name: "etcd" } next ? next.Path : null;
+            string? gateway = routes.FirstOrDefault(route => route.Etcd?.Method.FullName == path && !route.Policy.IsGrpc)?.Path;
             MethodInfo vary = GetType().GetMethod(nameof(EtcdVariations), BindingFlags.NonPublic | BindingFlags.Instance)!;
             await SendAsync((IEnumerable<HttpRequestMessage>)vary.MakeGenericMethod(field.FieldType.GenericTypeArguments[0]).Invoke(this, [path, gateway])!);
         }
@@ -190,11 +189,11 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     [GeneratedRegex("{.*?}")]
     private static partial Regex Placeholder();
 
-    private IEnumerable<HttpRequestMessage> Variations(ApiRoute route, string method)
+    private IEnumerable<HttpRequestMessage> Variations(MappedRoute route, string method)
     {
         string body = Bodies.GetValueOrDefault(route.Path, "{}");
         string path = Placeholder().Replace(route.Path, route.Path.Contains("lease", StringComparison.Ordinal) ? "7" : "x");
-        string target = route.Name is "range" or "watch" ? path + "?prefix=a" : path;
+        string target = route.Policy.MetricName is "range" or "watch" ? path + "?prefix=a" : path;
         foreach (string varied in Vary(body).Where(_ => method is not ("GET" or "DELETE")).Prepend(body))
         {
             yield return Json(method, target, varied);

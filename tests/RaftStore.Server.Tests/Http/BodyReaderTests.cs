@@ -14,8 +14,7 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
 {
     private const int MaxBytes = 4 << 20;
 
-    private static readonly ApiRoute Route
-        = new("x", "/v1/x", "POST", Needs.Nothing, RequiredPermission.None, (_, _) => ValueTask.FromResult<Problem?>(null)) { BodyLimit = BodyLimits.Json(MaxBytes) };
+    private static readonly EndpointPolicy Route = new() { BodyLimit = BodyLimits.Json(MaxBytes) };
 
     private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>());
 

@@ -16,11 +16,11 @@ public sealed class LeaderTextsTests
         // A node that has just joined reads the log from the start, where it first finds the founders' configuration.
         NodeStatus early = StatusOf(new Configuration(Members[..2]), leader: 3);
         LeaderTexts texts = new(early);
-        Assert.True(texts.Fit(early));
+        Assert.True(texts.Matches(early));
         Assert.Null(texts.LeaderName);
 
         NodeStatus late = StatusOf(new Configuration(Members), leader: 3);
-        Assert.False(texts.Fit(late));
+        Assert.False(texts.Matches(late));
         Assert.Equal(("n3", "7"), (new LeaderTexts(late).LeaderName, new LeaderTexts(late).TermText));
     }
 

@@ -29,12 +29,12 @@ public sealed class RequestBodyBudgetTests : IDisposable
         {
             _time.Advance(TimeSpan.FromMilliseconds(500));
             _arriving.Advance(slow, halfSeconds * 5_000);
-            Assert.Equal(halfSeconds >= 10, stalled.GivenUp is not null);
+            Assert.Equal(halfSeconds >= 10, stalled.AbortReason is not null);
         }
 
-        Assert.Equal(ProblemType.RequestTimeout, stalled.GivenUp?.Type);
+        Assert.Equal(ProblemType.RequestTimeout, stalled.AbortReason?.Type);
         Assert.True(IsWoken(stalled));
-        Assert.Null(slow.GivenUp);
+        Assert.Null(slow.AbortReason);
         Assert.Equal(100, _arriving.Bytes);
     }
 
@@ -49,7 +49,7 @@ public sealed class RequestBodyBudgetTests : IDisposable
             _arriving.Advance(value, seconds * 800);
         }
 
-        Assert.Equal(ProblemType.RequestTimeout, value.GivenUp?.Type);
+        Assert.Equal(ProblemType.RequestTimeout, value.AbortReason?.Type);
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class RequestBodyBudgetTests : IDisposable
         _isShortOfMemory = true;
 
         Assert.False(_arriving.TryReserve(newcomer, 100));
-        Assert.Equal(ProblemType.Overloaded, newcomer.GivenUp?.Type);
+        Assert.Equal(ProblemType.Overloaded, newcomer.AbortReason?.Type);
         Assert.True(_arriving.TryReserve(begun, 100));
     }
 
@@ -78,10 +78,10 @@ public sealed class RequestBodyBudgetTests : IDisposable
 
         _time.Advance(TimeSpan.FromMilliseconds(1));
         Assert.True(_arriving.TryReserve(newcomer, 1));
-        Assert.Equal(ProblemType.Overloaded, slowest.GivenUp?.Type);
+        Assert.Equal(ProblemType.Overloaded, slowest.AbortReason?.Type);
         Assert.True(IsWoken(slowest));
         Assert.False(_arriving.TryReserve(slowest, 1));
-        Assert.Null(moving.GivenUp);
+        Assert.Null(moving.AbortReason);
         Assert.Equal(501, _arriving.Bytes);
     }
 
@@ -94,8 +94,8 @@ public sealed class RequestBodyBudgetTests : IDisposable
         int taken = modest.Count(value => _arriving.TryReserve(value, 100));
 
         Assert.Equal(5, taken);
-        Assert.Equal([true, true, true, true, true, false, false, false, false, false], greedy.Select(value => value.GivenUp is not null));
-        Assert.All(modest, value => Assert.Null(value.GivenUp));
+        Assert.Equal([true, true, true, true, true, false, false, false, false, false], greedy.Select(value => value.AbortReason is not null));
+        Assert.All(modest, value => Assert.Null(value.AbortReason));
         Assert.Equal(MaxBytes, _arriving.Bytes);
     }
 
@@ -108,7 +108,7 @@ public sealed class RequestBodyBudgetTests : IDisposable
         Assert.Equal(0, _arriving.Bytes);
 
         _time.Advance(TimeSpan.FromMinutes(1));
-        Assert.Null(value.GivenUp);
+        Assert.Null(value.AbortReason);
         Assert.False(IsWoken(value));
         Assert.True(_arriving.TryReserve(New(client: 2), MaxBytes));
     }
@@ -118,7 +118,7 @@ public sealed class RequestBodyBudgetTests : IDisposable
     [InlineData(1024, 64)]
     [InlineData(65536, 64)]
     public void RequestBodyBudget_AnyMemory_UseAFixedShare(long memoryMebibytes, long mebibytes)
-        => Assert.Equal(mebibytes << 20, RequestBodyBudget.BytesMaxFor(memoryMebibytes << 20));
+        => Assert.Equal(mebibytes << 20, RequestBodyBudget.MaxBytesFor(memoryMebibytes << 20));
 
     private static ArrivingBody New(byte client)
     {

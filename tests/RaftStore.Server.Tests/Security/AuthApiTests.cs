@@ -7,6 +7,8 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
+using RaftStore.Server.Api.Etcd;
+using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 
@@ -327,7 +329,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         int streams = 0;
         for (; streams < 100_000 && !stream.IsAborted; streams++)
         {
-            Server.Service<AccessControl>().CountStranger(context);
+            Server.Service<UnauthenticatedStreamLimiter>().Count(context);
         }
 
         Assert.InRange(streams, 500, 99_999);

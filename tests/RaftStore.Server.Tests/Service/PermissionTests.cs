@@ -7,9 +7,8 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Service;
 
-/// <summary>Who gets through to what: every route of both APIs, asked by nobody, by somebody with other rights, by somebody with the right one, and by root.
-/// The
-/// rows come from the table of routes, so a new route that opens keys fails here until it has an example.</summary>
+/// <summary>Calls every endpoint of both APIs anonymously, with other permissions, with the required one, and as root. The rows come from the server, so a
+/// new endpoint that accesses keys fails here until it has an example.</summary>
 public sealed class PermissionTests : IAsyncLifetime
 {
     private readonly Dictionary<string, string> _tokens = [];
@@ -20,7 +19,8 @@ public sealed class PermissionTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
-        string[] rights = [.. Enum.GetValues<RequiredPermission>().Where(right => right is not (RequiredPermission.None or RequiredPermission.Authenticated or RequiredPermission.Keys or RequiredPermission.OrSelf)).Select(NameOf)];
+        string[] rights = [.. Enum.GetValues<RequiredPermission>().Where(right => right is > RequiredPermission.None and < RequiredPermission.Authenticated)
+            .Select(NameOf)];
         await SaveAsync("PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await SaveAsync("PUT /v1/auth/roles/keys", $$"""{"permissions":[{"prefix":"{{RouteExamples.Prefix}}","access":"readwrite"}]}""");
         await SaveAsync("PUT /v1/auth/roles/other", """{"permissions":[{"prefix":"open","access":"readwrite"}]}""");
@@ -45,9 +45,9 @@ public sealed class PermissionTests : IAsyncLifetime
     public async Task EveryRoute_EveryCaller_GetsExactlyWhatTheirRolesAllow()
     {
         List<string> wrong = [];
-        foreach (ApiRoute route in Server.Service<HttpApi>().Routes)
+        foreach (MappedRoute route in MappedRoute.Of(Server))
         {
-            foreach (string method in route.Methods.Split(", "))
+            foreach (string method in route.Methods)
             {
                 foreach ((string? role, int expected) in Callers(route))
                 {
@@ -64,7 +64,7 @@ public sealed class PermissionTests : IAsyncLifetime
     }
 
     /// <summary>Callers, by their role, and how they must be refused; 0 if they must be served.</summary>
-    private static IEnumerable<(string? Role, int Refusal)> Callers(ApiRoute route)
+    private static IEnumerable<(string? Role, int Refusal)> Callers(MappedRoute route)
     {
         yield return (null, route.Permission == RequiredPermission.None ? 0 : 401);
         if (RouteExamples.IsStream(route))
@@ -89,12 +89,12 @@ public sealed class PermissionTests : IAsyncLifetime
 
     /// <summary>Asks for a route.</summary>
     /// <returns>401 or 403 if the caller was refused; otherwise 0.</returns>
-    private async Task<int> AskAsync(ApiRoute route, string method, string? role)
+    private async Task<int> AskAsync(MappedRoute route, string method, string? role)
     {
         using HttpRequestMessage request = RouteExamples.Make(Server.BaseAddress, route, method);
         request.Headers.Authorization = role is null ? null : new AuthenticationHeaderValue("Bearer", _tokens[role]);
         using HttpResponseMessage answer = await Server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-        if (route.Handle is not null && !route.Path.StartsWith("/v3", StringComparison.Ordinal))
+        if (route.Etcd is null)
         {
             return (int)answer.StatusCode is 401 or 403 ? (int)answer.StatusCode : 0;
         }

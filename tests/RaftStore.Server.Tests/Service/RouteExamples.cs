@@ -6,6 +6,7 @@ using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Service;
@@ -59,16 +60,16 @@ internal static class RouteExamples
     private static int _keys;
 
     /// <summary>Whether a route of etcd's API is a stream, which does not end by itself. They have tests of their own.</summary>
-    public static bool IsStream(ApiRoute route) => Array.Exists(Streams, end => route.Path.EndsWith(end, StringComparison.Ordinal));
+    public static bool IsStream(MappedRoute route) => Array.Exists(Streams, end => route.Path.EndsWith(end, StringComparison.Ordinal));
 
     /// <summary>Makes a request for a route.</summary>
-    public static HttpRequestMessage Make(Uri address, ApiRoute route, string method)
+    public static HttpRequestMessage Make(Uri address, MappedRoute route, string method)
     {
         bool opensKeys = route.Permission == RequiredPermission.Keys;
 
         // Whether a request is about the caller's own account shows only if it is well-formed.
         bool isAboutUser = route.Permission.HasFlag(RequiredPermission.OrSelf);
-        if (route.Handle is null)
+        if (route.Policy.IsGrpc)
         {
             return MakeGrpc(address, route.Path, opensKeys ? Find(message => message.Method == route.Path, route.Path).Protobuf : isAboutUser ? [] : [0xFF]);
         }

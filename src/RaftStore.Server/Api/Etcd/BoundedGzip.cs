@@ -8,7 +8,7 @@ namespace RaftStore.Server.Api.Etcd;
 internal sealed class BoundedGzip(KvService store) : ICompressionProvider
 {
     /// <summary>What etcd allows beyond its limit for a request, in bytes.</summary>
-    private const int RoomBytes = 512 << 10;
+    private const int OverheadBytes = 512 << 10;
 
     /// <summary>etcd's own limit, in bytes.</summary>
     private const int RequestBytes = 1536 << 10;
@@ -26,7 +26,7 @@ internal sealed class BoundedGzip(KvService store) : ICompressionProvider
         using GZipStream compressed = new(stream, CompressionMode.Decompress);
         MemoryStream message = new();
         Span<byte> buffer = stackalloc byte[4096];
-        long maxBytes = Math.Max(RequestBytes, store.MaxValueBytes) + RoomBytes;
+        long maxBytes = Math.Max(RequestBytes, store.MaxValueBytes) + OverheadBytes;
         for (int count; (count = compressed.Read(buffer)) > 0;)
         {
             message.Write(message.Length + count <= maxBytes ? buffer[..count] : throw EtcdErrors.Invalid("request is too large"));

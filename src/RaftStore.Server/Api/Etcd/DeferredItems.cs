@@ -7,7 +7,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Stands in a response for items that are still in the store. They are encoded from there while the client reads. To the serializers
+/// <summary>A placeholder in a response for items that are still in the store. They are encoded from there while the client reads. To the serializers
 /// it is an empty list.</summary>
 internal sealed class DeferredItems : List<KeyValue>
 {
@@ -26,7 +26,7 @@ internal sealed class DeferredItems : List<KeyValue>
     /// <returns>The items, and whether the query's limit left out some.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {
-        if (call.Http is { } http && cursor.MeasureSorting() is > CallMemory.FreeBytes and long sortingBytes
+        if (call.Http is { } http && cursor.MeasureSorting() is > MessageMemoryLimiter.FreeBytes and long sortingBytes
             && await responses.HoldAsync(http, sortingBytes) is { } refused)
         {
             throw EtcdErrors.OfMemory(refused);
@@ -36,7 +36,7 @@ internal sealed class DeferredItems : List<KeyValue>
         cursor.Visit(items.Measure);
         bool more = cursor.More;
         cursor.Reset();
-        return (call.Http is null || items.EncodedBytes <= CallMemory.FreeBytes ? items.Read() : items, more);
+        return (call.Http is null || items.EncodedBytes <= MessageMemoryLimiter.FreeBytes ? items.Read() : items, more);
     }
 
     /// <summary>All such lists in a response.</summary>

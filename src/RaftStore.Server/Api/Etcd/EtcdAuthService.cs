@@ -11,33 +11,33 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
-internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwords passwords)
+internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwords passwords)
 {
     private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
-    /// <summary>Tells whether rights are checked.</summary>
+    /// <summary>Reports whether authentication is enabled.</summary>
     public Task<AuthStatusResponse> StatusAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new AuthStatusResponse
     {
-        Header = host.Header(),
+        Header = node.Header(),
         Enabled = auth.IsEnabled,
-        AuthRevision = (ulong)(host.View?.Table<AuthView>().Revision ?? 0),
+        AuthRevision = (ulong)(node.View?.Table<AuthView>().Revision ?? 0),
     });
 
-    /// <summary>Turns the checks on. For that, etcd wants a user who is called root.</summary>
+    /// <summary>Enables authentication. As in etcd, that requires a user named root.</summary>
     public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, rules =>
         rules.FindUser(AuthRole.Root) is not { } root ? throw EtcdErrors.Precondition("root user does not exist")
         : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
         : new AuthChange(rules.Revision, IsEnabled: true));
 
-    /// <summary>Turns the checks off.</summary>
+    /// <summary>Disables authentication.</summary>
     public Task<HeaderResponse> DisableAsync(EtcdCall call, EmptyRequest request) =>
         ChangeAsync(call, rules => new AuthChange(rules.Revision, IsEnabled: false));
 
     /// <summary>Gives a user a token for their password.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
-        // It may have arrived compressed, and may have to wait.
-        if (await CallMemory.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)) is { } tooLong)
+        // Check the length again: the request may have arrived compressed, and stays in memory while it waits for hashing.
+        if (await MessageMemoryLimiter.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)) is { } tooLong)
         {
             throw EtcdErrors.Of(tooLong);
         }
@@ -48,7 +48,7 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
         }
 
         (NewToken? made, Problem? refused) = await auth.LogInAsync(call.Service, request.Name ?? "", request.Password ?? "");
-        return made is not null ? new AuthenticateResponse { Header = host.Header(), Token = made.Token }
+        return made is not null ? new AuthenticateResponse { Header = node.Header(), Token = made.Token }
             : throw (refused!.Type == ProblemType.Unauthenticated ? EtcdErrors.WrongPassword() : EtcdErrors.Of(refused));
     }
 
@@ -66,21 +66,21 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
     {
         Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", roles: null, KvConditionKind.Exists,
             async user => (user is { Secret.Length: > 0 } ? await HashAsync(request.Password, request.HashedPassword) : null, null));
-        return refused is null ? new HeaderResponse { Header = host.Header() } : throw EtcdErrors.Of(refused);
+        return refused is null ? new HeaderResponse { Header = node.Header() } : throw EtcdErrors.Of(refused);
     }
 
-    /// <summary>Shows a user's roles. Everybody may see their own.</summary>
+    /// <summary>Shows a user's roles. Users may read their own.</summary>
     public async Task<AuthRolesResponse> GetUserAsync(EtcdCall call, AuthNameRequest request)
     {
         AuthView rules = await ReadAsync(call, request.Name == call.Service.Caller.Name ? RequiredPermission.Authenticated : RequiredPermission.Auth);
-        return new AuthRolesResponse { Header = host.Header(), Roles = [.. FindUser(rules, request.Name).Roles.Order(StringComparer.Ordinal)] };
+        return new AuthRolesResponse { Header = node.Header(), Roles = [.. FindUser(rules, request.Name).Roles.Order(StringComparer.Ordinal)] };
     }
 
     /// <summary>Lists the users.</summary>
     public async Task<AuthUsersResponse> ListUsersAsync(EtcdCall call, EmptyRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Auth);
-        return new AuthUsersResponse { Header = host.Header(), Users = [.. rules.Accounts.Where(account => !account.IsToken).Select(user => user.Name)] };
+        return new AuthUsersResponse { Header = node.Header(), Users = [.. rules.Accounts.Where(account => !account.IsToken).Select(user => user.Name)] };
     }
 
     /// <summary>Deletes a user.</summary>
@@ -96,7 +96,7 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
         return Change(rules) with { Puts = [user with { Roles = [.. user.Roles.Where(name => name != role), role] }] };
     });
 
-    /// <summary>Takes a role from a user.</summary>
+    /// <summary>Revokes a user's role.</summary>
     public Task<HeaderResponse> RevokeRoleAsync(EtcdCall call, UserRevokeRoleRequest request) => ChangeAsync(call, rules =>
     {
         if (rules.IsEnabled && request is { Name: AuthRole.Root, Role: AuthRole.Root })
@@ -110,7 +110,7 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
             : throw EtcdErrors.Precondition("role is not granted to the user");
     });
 
-    /// <summary>Creates a role without rights.</summary>
+    /// <summary>Creates a role without permissions.</summary>
     public Task<HeaderResponse> AddRoleAsync(EtcdCall call, AuthNameRequest request)
     {
         string name = CheckName(request.Name, "role name is empty");
@@ -118,7 +118,7 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
             ? Change(rules) with { Puts = [new AuthRole(name, [], AdminPermissions.None)] } : throw EtcdErrors.Precondition("role name already exists"));
     }
 
-    /// <summary>Shows what a role may do. Everybody may see their own roles.</summary>
+    /// <summary>Shows what a role may do. Users may read their own roles.</summary>
     public async Task<AuthRoleGetResponse> GetRoleAsync(EtcdCall call, AuthRoleRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
@@ -128,22 +128,22 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
             throw EtcdErrors.Of(refused);
         }
 
-        return new AuthRoleGetResponse { Header = host.Header(), Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage).Order(ByKey)] };
+        return new AuthRoleGetResponse { Header = node.Header(), Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage).Order(ByKey)] };
     }
 
     /// <summary>Lists the roles.</summary>
     public async Task<AuthRolesResponse> ListRolesAsync(EtcdCall call, EmptyRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Auth);
-        return new AuthRolesResponse { Header = host.Header(), Roles = [.. rules.Roles.Select(role => role.Name)] };
+        return new AuthRolesResponse { Header = node.Header(), Roles = [.. rules.Roles.Select(role => role.Name)] };
     }
 
-    /// <summary>Deletes a role, and takes it from everybody.</summary>
+    /// <summary>Deletes a role, and revokes it from all users and tokens.</summary>
     public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
         rules.IsEnabled && request.Role == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
         : AuthService.RemoveRole(rules, FindRole(rules, request.Role)).Change!);
 
-    /// <summary>Gives a role a right, or changes it.</summary>
+    /// <summary>Grants a role a permission for a range, or replaces the one that it has.</summary>
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
     {
         Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");
@@ -166,7 +166,7 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
         });
     }
 
-    /// <summary>Takes a right from a role.</summary>
+    /// <summary>Revokes a role's permission for a range.</summary>
     public Task<HeaderResponse> RevokePermissionAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
     {
         AuthRole role = FindRole(rules, request.Role);
@@ -198,7 +198,7 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
         };
     }
 
-    /// <param name="hashed">If it is given, it counts instead of the password.</param>
+    /// <param name="hashed">A bcrypt hash. If it is given, the password is ignored.</param>
     private async Task<string> HashAsync(string? password, string? hashed)
     {
         (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? Passwords.ReadBcrypt(hashed)
@@ -206,13 +206,13 @@ internal sealed class EtcdAuthService(NodeService host, AuthService auth, Passwo
         return hash ?? throw EtcdErrors.Of(unusable!);
     }
 
-    private async Task<AuthView> ReadAsync(EtcdCall call, RequiredPermission right)
+    private async Task<AuthView> ReadAsync(EtcdCall call, RequiredPermission permission)
     {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(call.Service with { Permission = right });
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(call.Service with { Permission = permission });
         return rules ?? throw EtcdErrors.Of(refused!);
     }
 
     private async Task<HeaderResponse> ChangeAsync(EtcdCall call, Func<AuthView, AuthChange> decide) =>
         await auth.ChangeAsync(call.Service, rules => new AuthDecision(decide(rules), null)) is { } refused
-            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = host.Header() };
+            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = node.Header() };
 }

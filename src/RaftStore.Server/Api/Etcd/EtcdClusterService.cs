@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -9,9 +10,8 @@ using Member = RaftStore.Raft.Membership.Member;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's service <c>Cluster</c>. As in etcd, these answers have no revision.</summary>
-/// <param name="usesTls">Whether the nodes use TLS between them.</param>
-internal sealed class EtcdClusterService(NodeService host, KvService store, MemberService members, bool usesTls)
+/// <summary>etcd's service <c>Cluster</c>. As in etcd, these responses have no revision.</summary>
+internal sealed class EtcdClusterService(NodeService node, KvService store, MemberService members, ServerSettings settings)
 {
     /// <summary>Lists the members.</summary>
     public async Task<MembersResponse> ListAsync(EtcdCall call, MemberListRequest request)
@@ -21,20 +21,20 @@ internal sealed class EtcdClusterService(NodeService host, KvService store, Memb
             throw EtcdErrors.Of(refused);
         }
 
-        return ToResponse(host.Members!);
+        return ToResponse(node.Members!);
     }
 
-    /// <summary>Adds a member, which need not run yet. It is known by its address until it starts and says its name.</summary>
+    /// <summary>Adds a member, which need not run yet. It is known by its address until it starts and reports its name.</summary>
     public async Task<MemberAddResponse> AddAsync(EtcdCall call, MemberAddRequest request)
     {
         string peer = ToAddress(request.PeerUrls);
-        if (host.Members!.Members.Any(member => member.PeerAddress == peer))
+        if (node.Members!.Members.Any(member => member.PeerAddress == peer))
         {
             throw EtcdErrors.Precondition("Peer URLs already exists");
         }
 
         // Tools for etcd rely on this to add one member at a time.
-        if (request.IsLearner && ToMessages(host.Members).Any(member => member.IsLearner))
+        if (request.IsLearner && ToMessages(node.Members).Any(member => member.IsLearner))
         {
             throw EtcdErrors.Precondition("too many learner members in cluster");
         }
@@ -58,11 +58,11 @@ internal sealed class EtcdClusterService(NodeService host, KvService store, Memb
     public async Task<MembersResponse> UpdateAsync(EtcdCall call, MemberUpdateRequest request) =>
         ToResponse(Throw(await members.MoveAsync(call.Service, Find(request.Id), ToAddress(request.PeerUrls), client: null, force: true)));
 
-    /// <summary>Gives a learner a vote.</summary>
+    /// <summary>Promotes a learner to a voter.</summary>
     public async Task<MembersResponse> PromoteAsync(EtcdCall call, MemberIdRequest request)
     {
         NodeId id = Find(request.Id);
-        MemberOutcome outcome = host.Members!.IsLearner(id)
+        MemberOutcome outcome = node.Members!.IsLearner(id)
             ? await members.PromoteAsync(call.Service, id) : throw EtcdErrors.Precondition("can only promote a learner member");
         return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
             ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader") : ToResponse(Throw(outcome));
@@ -80,7 +80,7 @@ internal sealed class EtcdClusterService(NodeService host, KvService store, Memb
     {
         Id = member.Id.Value,
         Name = MemberService.IsNameless(member) ? null : member.Name,
-        PeerUrls = [(usesTls ? "https://" : "http://") + member.PeerAddress],
+        PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
         ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
         IsLearner = configuration.IsLearner(member.Id) && !member.AutoPromote,
     };
@@ -88,10 +88,10 @@ internal sealed class EtcdClusterService(NodeService host, KvService store, Memb
     private NodeId Find(ulong id)
     {
         NodeId member = new(unchecked((uint)id));
-        return member.Value == id && host.Members!.IsMember(member) ? member : throw EtcdErrors.MemberNotFound();
+        return member.Value == id && node.Members!.IsMember(member) ? member : throw EtcdErrors.MemberNotFound();
     }
 
-    private ResponseHeader Header() => host.HeaderAt(0);
+    private ResponseHeader Header() => node.HeaderAt(0);
 
     private MembersResponse ToResponse(Configuration configuration) => new() { Header = Header(), Members = ToMessages(configuration) };
 }

@@ -62,10 +62,10 @@ internal static class EtcdErrors
     /// <summary>An error that etcd passes on without a code of its own, as it does for locks and elections.</summary>
     public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
 
-    /// <summary>The error for somebody who may not read a key.</summary>
+    /// <summary>The error for a caller without permission for a key.</summary>
     public static RpcException Of(AccessDeniedException denied) => Of(denied.IsAuthenticated ? Permissions.Refuse(isKnown: true) : Permissions.LoginEnded());
 
-    /// <summary>The error for one of the service's.</summary>
+    /// <summary>Maps an error of the services.</summary>
     public static RpcException Of(Problem problem)
     {
         ProblemType type = problem.Type;

@@ -15,28 +15,28 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Reads and writes of keys: etcd's service <c>KV</c>.</summary>
-internal sealed class EtcdKvService(NodeService host, KvService store)
+internal sealed class EtcdKvService(NodeService node, KvService store)
 {
     /// <summary>Reads a range.</summary>
     public async Task<RangeResponse> RangeAsync(EtcdCall call, RangeRequest request)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
-        ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request), isShort ? ResumeOn.EventLoop : ResumeOn.ThreadPool);
-        KvReader reader = read.Reader ?? throw RefusalOf(call, query, read.Problem!);
+        ReadOutcome read = await store.ReadAsync(call.Service, ConstraintsOf(request), isShort ? ResumeOn.EventLoop : ResumeOn.ThreadPool);
+        KvReader reader = read.Reader ?? throw ErrorOf(call, query, read.Problem!);
         RangeResponse? response = null;
         try
         {
-            ResponseHeader header = host.HeaderAt(reader.View.Revision);
+            ResponseHeader header = node.HeaderAt(reader.View.Revision);
             if (isShort)
             {
-                bool exists = reader.TryGet(request.Key.Span, header.Revision, CallMemory.FreeBytes, out KvItem item, out int valueBytes);
+                bool exists = reader.TryGet(request.Key.Span, header.Revision, MessageMemoryLimiter.FreeBytes, out KvItem item, out int valueBytes);
                 if (valueBytes == item.Value.Length)
                 {
                     return new RangeResponse { Header = header, Kvs = exists ? [item.ToMessage()] : null, Count = exists ? 1 : 0 };
                 }
 
-                // Copying and sending takes too long for the pump's thread.
+                // Copying and sending takes too long for the event loop.
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 
@@ -58,9 +58,9 @@ internal sealed class EtcdKvService(NodeService host, KvService store)
             throw new RpcException(new Status(StatusCode.Unimplemented, $"RangeStream does not support {what}"));
         }
 
-        using ReadOutcome read = await store.ReadAsync(call.Service, TermsOf(request));
-        RangeCursor cursor = (read.Reader ?? throw RefusalOf(call, query, read.Problem!)).Read(query);
-        if (await store.Responses.HoldAsync(call.Http!, 2 * CallMemory.BytesForChunks(cursor.Measure().LongestBytes)) is { } refused)
+        using ReadOutcome read = await store.ReadAsync(call.Service, ConstraintsOf(request));
+        RangeCursor cursor = (read.Reader ?? throw ErrorOf(call, query, read.Problem!)).Read(query);
+        if (await store.Responses.HoldAsync(call.Http!, 2 * MessageMemoryLimiter.BytesForChunks(cursor.Measure().LongestBytes)) is { } refused)
         {
             throw EtcdErrors.OfMemory(refused);
         }
@@ -78,7 +78,7 @@ internal sealed class EtcdKvService(NodeService host, KvService store)
             bytes += item.Key.Length + item.Value.Length + KvLimits.VersionOverheadBytes;
         }
 
-        RangeResponse last = new() { Header = host.HeaderAt(read.View!.Revision), Kvs = chunk, More = cursor.More, Count = cursor.Count() };
+        RangeResponse last = new() { Header = node.HeaderAt(read.View!.Revision), Kvs = chunk, More = cursor.More, Count = cursor.Count() };
         await responses.WriteAsync(new RangeStreamResponse { RangeResponse = last }, call.Cancelled);
     }
 
@@ -89,7 +89,7 @@ internal sealed class EtcdKvService(NodeService host, KvService store)
         ChangeOutcome outcome = await store.WriteAsync(call.Service, ToCommand(request, lease), request.PrevKv ? ResumeOn.ThreadPool : ResumeOn.EventLoop);
         return outcome.Problem is { } refused
             ? throw EtcdErrors.Of(refused)
-            : new PutResponse { Header = host.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };
+            : new PutResponse { Header = node.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };
     }
 
     /// <summary>Deletes a range.</summary>
@@ -100,7 +100,7 @@ internal sealed class EtcdKvService(NodeService host, KvService store)
             ? await store.WriteAsync(call.Service, new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv))
             : request.PrevKv ? await store.DeleteWithPreviousAsync(call.Service, range) : await store.WriteAsync(call.Service, new DeleteRangeCommand(range));
         return await RespondAsync(call, outcome, hasWritten: true, async () =>
-            await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with { Header = host.HeaderAt(outcome.Result.Revision) });
+            await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with { Header = node.HeaderAt(outcome.Result.Revision) });
     }
 
     /// <summary>Drops the history before a revision.</summary>
@@ -108,7 +108,7 @@ internal sealed class EtcdKvService(NodeService host, KvService store)
     {
         long revision = request.Revision >= 0 ? request.Revision : throw EtcdErrors.Compacted();
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(revision));
-        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new CompactionResponse { Header = host.HeaderAt(outcome.Result.Revision) };
+        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new CompactionResponse { Header = node.HeaderAt(outcome.Result.Revision) };
     }
 
     /// <summary>The command for a put that has passed <see cref="CheckPut"/>.</summary>
@@ -164,12 +164,12 @@ internal sealed class EtcdKvService(NodeService host, KvService store)
         }
     }
 
-    /// <summary>Whoever may not read a range learns nothing about its history.</summary>
-    private RpcException RefusalOf(EtcdCall call, RangeQuery query, Problem problem) => EtcdErrors.Of(
+    /// <summary>Maps a read's error. A caller who may not read the range must not learn whether it was compacted.</summary>
+    private RpcException ErrorOf(EtcdCall call, RangeQuery query, Problem problem) => EtcdErrors.Of(
         problem.Type.Status is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
         && !store.MayStillRead(call.Service, query.Range) ? Permissions.Refuse(true) : problem);
 
-    private static ReadConstraints TermsOf(RangeRequest request)
+    private static ReadConstraints ConstraintsOf(RangeRequest request)
         => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
 
     /// <summary>Ends a read scope now, or with the request if the response still has items in the store.</summary>

@@ -15,11 +15,11 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Lease</c>. Times are in seconds.</summary>
-internal sealed class EtcdLeaseService(NodeService host, KvService store, LeaseService leases, ServerSettings settings)
+internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseService leases, ServerSettings settings)
 {
     private const long MaxTtl = KvLease.MaxTtlMs / 1000;
 
-    /// <summary>How many renewals of one stream may be under way.</summary>
+    /// <summary>The most renewals in flight on one stream.</summary>
     private const int MaxRenewals = 1000;
 
     /// <summary>The shortest time to live: one and a half election timeouts, so that an election does not end a lease.</summary>
@@ -37,22 +37,22 @@ internal sealed class EtcdLeaseService(NodeService host, KvService store, LeaseS
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new GrantLeaseCommand(request.Id, ttl * 1000));
         return outcome.Problem is { } refused
             ? throw EtcdErrors.Of(refused)
-            : new LeaseGrantResponse { Header = host.HeaderAt(outcome.Result.Revision), Id = outcome.Result.Lease!.Value.Id, Ttl = ttl };
+            : new LeaseGrantResponse { Header = node.HeaderAt(outcome.Result.Revision), Id = outcome.Result.Lease!.Value.Id, Ttl = ttl };
     }
 
     /// <summary>Ends a lease and deletes its keys.</summary>
     public async Task<LeaseRevokeResponse> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
     {
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new RevokeLeaseCommand(request.Id));
-        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new LeaseRevokeResponse { Header = host.HeaderAt(outcome.Result.Revision) };
+        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new LeaseRevokeResponse { Header = node.HeaderAt(outcome.Result.Revision) };
     }
 
-    /// <summary>Renews leases until the client ends the stream. It answers in the order of the requests.</summary>
-    public async Task KeepAliveAsync(EtcdCall call, IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> answers)
+    /// <summary>Renews leases until the client ends the stream. Responses are in the order of the requests.</summary>
+    public async Task KeepAliveAsync(EtcdCall call, IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses)
     {
         Channel<Task<LeaseKeepAliveResponse>> renewals = Channel.CreateBounded<Task<LeaseKeepAliveResponse>>(MaxRenewals);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-        Task answering = AnswerAsync();
+        Task responding = SendResponsesAsync();
         try
         {
             while (await requests.MoveNext(ended.Token))
@@ -62,22 +62,22 @@ internal sealed class EtcdLeaseService(NodeService host, KvService store, LeaseS
         }
         catch (OperationCanceledException) when (!call.Cancelled.IsCancellationRequested)
         {
-            // A renewal was refused. The client hears why below.
+            // A renewal failed. Its error is thrown below.
         }
         finally
         {
             renewals.Writer.Complete();
         }
 
-        await answering;
+        await responding;
 
-        async Task AnswerAsync()
+        async Task SendResponsesAsync()
         {
             try
             {
                 await foreach (Task<LeaseKeepAliveResponse> renewal in renewals.Reader.ReadAllAsync(call.Cancelled))
                 {
-                    await answers.WriteAsync(await renewal, call.Cancelled);
+                    await responses.WriteAsync(await renewal, call.Cancelled);
                 }
             }
             finally
@@ -87,14 +87,14 @@ internal sealed class EtcdLeaseService(NodeService host, KvService store, LeaseS
         }
     }
 
-    /// <summary>Tells how long a lease lives on.</summary>
+    /// <summary>Reports a lease's remaining time.</summary>
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(EtcdCall call, LeaseTimeToLiveRequest request)
     {
         KvView view = await ReadAsync(call);
         LeasesView leases = view.Table<LeasesView>();
         if (leases.Find(request.Id) is not { } lease)
         {
-            return new LeaseTimeToLiveResponse { Header = host.HeaderAt(view.Revision), Id = request.Id, Ttl = -1 };
+            return new LeaseTimeToLiveResponse { Header = node.HeaderAt(view.Revision), Id = request.Id, Ttl = -1 };
         }
 
         if (request.Keys)
@@ -104,7 +104,7 @@ internal sealed class EtcdLeaseService(NodeService host, KvService store, LeaseS
 
         return new LeaseTimeToLiveResponse
         {
-            Header = host.HeaderAt(view.Revision),
+            Header = node.HeaderAt(view.Revision),
             Id = lease.Id,
             Ttl = Math.Max(0, leases.EndOf(lease) - view.ClusterTimeMs) / 1000,
             GrantedTtl = lease.TtlMs / 1000,
@@ -116,23 +116,23 @@ internal sealed class EtcdLeaseService(NodeService host, KvService store, LeaseS
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
         KvView view = await ReadAsync(call);
-        AccountPermissions rights = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
-        if (!rights.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => rights.MayRead(key))))
+        AccountPermissions permissions = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
+        if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => permissions.MayRead(key))))
         {
             throw EtcdErrors.Of(Permissions.Refuse(true));
         }
 
         return new LeaseLeasesResponse
         {
-            Header = host.HeaderAt(view.Revision),
+            Header = node.HeaderAt(view.Revision),
             Leases = [.. view.Table<LeasesView>().All.Select(lease => new LeaseStatus { Id = lease.Id })],
         };
     }
 
     private async Task<LeaseKeepAliveResponse> RenewAsync(EtcdCall call, long id)
     {
-        // The header is from before the renewal: so clients can tell that the lease was there at that revision.
-        ResponseHeader header = host.Header();
+        // The header is from before the renewal, so clients know that the lease existed at that revision.
+        ResponseHeader header = node.Header();
         ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
 
         // An error would end the stream, and with it the renewals of the client's other leases.

@@ -21,20 +21,20 @@ using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's service <c>Maintenance</c>. Its answers are about the node that was asked.</summary>
-internal sealed class EtcdMaintenanceService(NodeService host, KvService store, MemberService members, ServerSettings settings)
+/// <summary>etcd's service <c>Maintenance</c>. Its responses describe this node.</summary>
+internal sealed class EtcdMaintenanceService(NodeService node, KvService store, MemberService members, ServerSettings settings)
 {
     /// <summary>The version that clients are told, without its patch number, as etcd names a cluster's version.</summary>
     public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
 
-    private ulong Self => host.Id.Value;
+    private ulong Self => node.Id.Value;
 
-    /// <summary>Refuses: there is no older etcd to go back to.</summary>
+    /// <summary>Always fails: there is no older etcd version to downgrade to.</summary>
     public static Task<HeaderResponse> DowngradeAsync(EtcdCall call, DowngradeRequest request) => throw (
         request.Action == DowngradeAction.Cancel ? EtcdErrors.Precondition("no inflight downgrade job")
         : EtcdErrors.Invalid(Version.TryParse(request.Version, out _) ? "invalid downgrade target version" : "wrong downgrade target version format"));
 
-    /// <summary>Answers <c>GET /version</c>.</summary>
+    /// <summary>Responds to <c>GET /version</c>.</summary>
     public ValueTask<Problem?> VersionAsync(HttpContext context, ApiRequest request)
     {
         WholeBody.WriteJson(context.Response, json =>
@@ -46,14 +46,14 @@ internal sealed class EtcdMaintenanceService(NodeService host, KvService store, 
         return default;
     }
 
-    /// <summary>Tells the node's state.</summary>
+    /// <summary>Reports the node's status.</summary>
     public Task<StatusResponse> StatusAsync(EtcdCall call, EmptyRequest request)
     {
-        NodeStatus status = host.Status;
+        NodeStatus status = node.Status;
         long size = PublicSize();
         return Task.FromResult(new StatusResponse
         {
-            Header = host.Header(),
+            Header = node.Header(),
             Version = settings.EtcdVersion.ToString(),
             DbSize = size,
             DbSizeInUse = size,
@@ -61,26 +61,27 @@ internal sealed class EtcdMaintenanceService(NodeService host, KvService store, 
             RaftIndex = (ulong)status.CommitIndex,
             RaftTerm = (ulong)status.Term,
             RaftAppliedIndex = (ulong)status.AppliedIndex,
-            IsLearner = status.Configuration.IsLearner(host.Id),
+            IsLearner = status.Configuration.IsLearner(node.Id),
             Errors =
             [
                 .. status.Leader.IsNone ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
-                .. Alarms.Of(host).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
+                .. Alarms.Of(node).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
             ],
             StorageVersion = ClusterVersion,
-            DbSizeQuota = host.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes).LimitBytes : 0,
+            DbSizeQuota = node.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes).LimitBytes : 0,
             DowngradeInfo = new DowngradeInfo(),
         });
     }
 
-    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They end by themselves when the cause is gone, unless an operator
-    /// or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the answer to a change names the alarm that it began or ended.</summary>
+    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They clear by themselves when the cause is gone, unless an
+    /// operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response to a change names the alarm that it raised or
+    /// cleared.</summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool isSet = request.Action == AlarmAction.Activate;
         if (request.Action == AlarmAction.Get)
         {
-            return ToResponse(Alarms.Of(host).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
+            return ToResponse(Alarms.Of(node).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
         }
 
         if (request.Alarm != AlarmType.Nospace || isSet == await IsReadOnlyAsync(call))
@@ -93,11 +94,11 @@ internal sealed class EtcdMaintenanceService(NodeService host, KvService store, 
             ? throw EtcdErrors.Of(refused) : ToResponse([request.Alarm]);
 
         AlarmResponse ToResponse(IEnumerable<AlarmType> alarms)
-            => new() { Header = host.Header(), Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })] };
+            => new() { Header = node.Header(), Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })] };
     }
 
-    /// <summary>Has nothing to do: the store needs no defragmentation.</summary>
-    public Task<HeaderResponse> DefragmentAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new HeaderResponse { Header = host.Header() });
+    /// <summary>Does nothing: the store needs no defragmentation.</summary>
+    public Task<HeaderResponse> DefragmentAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new HeaderResponse { Header = node.Header() });
 
     /// <summary>A hash of this node's data as it is now.</summary>
     public async Task<HashResponse> HashAsync(EtcdCall call, EmptyRequest request)
@@ -126,18 +127,18 @@ internal sealed class EtcdMaintenanceService(NodeService host, KvService store, 
         });
         return new HashResponse
         {
-            Header = host.HeaderAt(view.Revision),
+            Header = node.HeaderAt(view.Revision),
             Hash = hash.GetCurrentHashAsUInt32(),
             CompactRevision = view.IsCompacted ? view.CompactedRevision : -1,
             HashRevision = revision ?? view.Revision,
         };
     }
 
-    /// <summary>Hands leadership to another member. Only the leader takes this request.</summary>
+    /// <summary>Transfers leadership to another member. Only the leader accepts this request.</summary>
     public async Task<HeaderResponse> MoveLeaderAsync(EtcdCall call, MoveLeaderRequest request)
     {
-        NodeStatus status = host.Status;
-        if (status.Leader != host.Id)
+        NodeStatus status = node.Status;
+        if (status.Leader != node.Id)
         {
             throw EtcdErrors.NotLeader();
         }
@@ -149,13 +150,13 @@ internal sealed class EtcdMaintenanceService(NodeService host, KvService store, 
         }
 
         return (await members.TransferAsync(call.Service, target)).Problem is { } refused
-            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = host.Header() };
+            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = node.Header() };
     }
 
-    /// <summary>Answers <c>grpc.health.v1.Health</c>.</summary>
+    /// <summary>Responds to <c>grpc.health.v1.Health</c>.</summary>
     public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) => Task.FromResult(new HealthCheckResponse
     {
-        Status = host.StatusOrNull?.Leader.IsNone == false ? ServingStatus.Serving : ServingStatus.NotServing,
+        Status = node.StatusOrNull?.Leader.IsNone == false ? ServingStatus.Serving : ServingStatus.NotServing,
     });
 
     private async Task<bool> IsReadOnlyAsync(EtcdCall call)
@@ -164,7 +165,7 @@ internal sealed class EtcdMaintenanceService(NodeService host, KvService store, 
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
     }
 
-    /// <summary>Anybody may ask for the size. So if rights are checked, it is rounded up to whole mebibytes, and tells nothing about single values.</summary>
-    private long PublicSize() => host.View is not { } view ? 0
+    /// <summary>The size is public. With authentication enabled it is rounded up to whole mebibytes, so that it reveals nothing about single values.</summary>
+    private long PublicSize() => node.View is not { } view ? 0
         : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
 }

@@ -4,20 +4,20 @@ using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Turns the store's data into etcd's messages, and back.</summary>
+/// <summary>Converts between the store's types and etcd's messages.</summary>
 internal static class EtcdMessages
 {
-    /// <summary>The header of an answer that refers to a revision.</summary>
-    public static ResponseHeader HeaderAt(this NodeService host, long revision) => new()
+    /// <summary>The header of a response that refers to a revision.</summary>
+    public static ResponseHeader HeaderAt(this NodeService node, long revision) => new()
     {
-        ClusterId = host.Cluster.Value,
-        MemberId = host.Id.Value,
+        ClusterId = node.Cluster.Value,
+        MemberId = node.Id.Value,
         Revision = revision,
-        RaftTerm = (ulong)host.Status.Term,
+        RaftTerm = (ulong)node.Status.Term,
     };
 
-    /// <summary>The header of an answer that refers to this node's latest revision.</summary>
-    public static ResponseHeader Header(this NodeService host) => host.HeaderAt(host.View?.Revision ?? 0);
+    /// <summary>The header of a response that refers to this node's latest revision.</summary>
+    public static ResponseHeader Header(this NodeService node) => node.HeaderAt(node.View?.Revision ?? 0);
 
     /// <summary>The message for an item.</summary>
     public static KeyValue ToMessage(this in KvItem item) => new()
@@ -45,7 +45,7 @@ internal static class EtcdMessages
         return end.IsEmpty ? KeyRange.Only(key) : end.Span is [0] ? KeyRange.From(key) : KeyRange.Between(key, end);
     }
 
-    /// <summary>What a request asks for.</summary>
+    /// <summary>The store's query for a range request.</summary>
     public static RangeQuery ToQuery(RangeRequest request) => new(ToRange(request.Key, request.RangeEnd))
     {
         Revision = Math.Max(0, request.Revision),

@@ -9,19 +9,19 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
-internal sealed class EtcdTxnService(NodeService host, KvService store)
+internal sealed class EtcdTxnService(NodeService node, KvService store)
 {
     /// <summary>How much longer a comparison or an operation may be in a command than in the request, in bytes.</summary>
     private const int PartOverheadBytes = 64;
 
-    /// <summary>Carries out a transaction.</summary>
+    /// <summary>Executes a transaction.</summary>
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         int parts = TxnRules.Check(request);
         KvTransaction transaction = ToTransaction(request);
         ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes: parts * PartOverheadBytes);
         return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,
-            async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = host.HeaderAt(outcome.Result.Revision) });
+            async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = node.HeaderAt(outcome.Result.Revision) });
     }
 
     /// <summary>The response to a delete, without its header.</summary>
@@ -34,7 +34,8 @@ internal sealed class EtcdTxnService(NodeService host, KvService store)
     private static List<KeyValue> ItemsOf(in KvResult result)
         => result.Previous is { } one ? [one.ToMessage()] : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())];
 
-    /// <summary>True if it has operations, and all are reads that may be stale. etcd also lets bare comparisons be stale, but nobody asked for that.</summary>
+    /// <summary>True if it has operations, and all are reads that may be stale. etcd also lets a transaction with only comparisons be stale; here it is
+    /// linearizable.</summary>
     private static bool IsSerializable(TxnRequest request)
     {
         return (request.Success is [_, ..] || request.Failure is [_, ..]) && AreStaleReads(request.Success) && AreStaleReads(request.Failure);

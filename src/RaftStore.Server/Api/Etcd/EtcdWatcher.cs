@@ -8,13 +8,13 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>One of the watches that share a <see cref="WatchSession"/>.</summary>
 internal sealed class EtcdWatcher : IDisposable
 {
-    /// <summary>An answer with more bytes of keys and values is split if the client allows that.</summary>
+    /// <summary>A response with more bytes of keys and values is split if the client allows that.</summary>
     private const long MaxFragmentBytes = 1 << 20;
 
-    /// <summary>If more revisions than this are waiting, the client is behind, and gets several in one answer.</summary>
+    /// <summary>If more revisions than this are waiting, the client is behind, and gets several in one response.</summary>
     private const int MaxSeparate = 32;
 
-    /// <summary>The most revisions in one answer, as in etcd.</summary>
+    /// <summary>The most revisions in one response, as in etcd.</summary>
     private const int MaxRevisions = 1000;
 
     /// <summary>About what an event takes in a message besides its keys and values, in bytes.</summary>
@@ -22,17 +22,17 @@ internal sealed class EtcdWatcher : IDisposable
 
     private readonly CancellationTokenSource _end;
 
-    private readonly long _begun;
+    private readonly long _startRevision;
 
-    /// <summary>Takes over a stream.</summary>
+    /// <summary>Takes ownership of the stream.</summary>
     /// <param name="id">Its id within the client's stream.</param>
     /// <param name="request">What the client asked for.</param>
     /// <param name="stream">Its changes.</param>
-    /// <param name="begun">The store's revision at the beginning.</param>
+    /// <param name="startRevision">The store's revision at the beginning.</param>
     /// <param name="sessionEnd">Cancelled when the client's stream ends.</param>
-    public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long begun, CancellationToken sessionEnd)
+    public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long startRevision, CancellationToken sessionEnd)
     {
-        _begun = begun;
+        _startRevision = startRevision;
         Id = id;
         Request = request;
         Stream = stream;
@@ -40,16 +40,16 @@ internal sealed class EtcdWatcher : IDisposable
         Ended = _end.Token;
     }
 
-    /// <summary>Its id within the stream.</summary>
+    /// <summary>The watch's id within its gRPC stream.</summary>
     public long Id { get; }
 
-    /// <summary>What the client asked for.</summary>
+    /// <summary>The request that created the watch.</summary>
     public WatchCreateRequest Request { get; }
 
-    /// <summary>Its changes.</summary>
+    /// <summary>The source of the watch's events.</summary>
     public WatchStream Stream { get; }
 
-    /// <summary>Cancelled when it is over.</summary>
+    /// <summary>Cancelled when the watch ends.</summary>
     public CancellationToken Ended { get; }
 
     /// <summary>What to watch; null for a range without any key.</summary>
@@ -64,18 +64,18 @@ internal sealed class EtcdWatcher : IDisposable
         };
     }
 
-    /// <summary>The answers for some changes. As with etcd, what the client had missed at the beginning comes in answers of <see cref="MaxRevisions"/>,
-    /// and later each revision has its own. A revision is never divided, unless the client allows parts.</summary>
+    /// <summary>Groups changes into responses. As in etcd, history from before the watch began comes in batches of <see cref="MaxRevisions"/>,
+    /// and each later revision has its own response. A revision is split only if the client allows fragments.</summary>
     /// <returns>Each with the revision for its header, and the memory that it takes.</returns>
     /// <param name="isEncoded">True for gRPC, which sends the same bytes to every watch. False for JSON.</param>
-    public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToAnswers(IReadOnlyList<WatchMessage> messages, bool isEncoded)
+    public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToResponses(IReadOnlyList<WatchMessage> messages, bool isEncoded)
     {
         List<WatchedChange> events = [];
         (long bytes, int revisions) = (0, 0);
         foreach (WatchMessage message in messages)
         {
             // Many clients refuse a message above 4 MiB, and must not get one only because they were slow.
-            bool isSeparate = message.Revision > _begun && (messages.Count <= MaxSeparate || bytes + message.Bytes > MaxFragmentBytes);
+            bool isSeparate = message.Revision > _startRevision && (messages.Count <= MaxSeparate || bytes + message.Bytes > MaxFragmentBytes);
             if (events.Count > 0 && (isSeparate || revisions == MaxRevisions))
             {
                 yield return ToResponse(events, isEncoded, isFragment: false);
@@ -100,7 +100,7 @@ internal sealed class EtcdWatcher : IDisposable
         yield return ToResponse(events, isEncoded, isFragment: false);
     }
 
-    /// <summary>Ends it. May be called more than once.</summary>
+    /// <summary>Ends the watch. May be called more than once.</summary>
     public void End() => _end.Cancel();
 
     /// <inheritdoc/>
@@ -119,7 +119,8 @@ internal sealed class EtcdWatcher : IDisposable
         WatchResponse response = isEncoded
             ? new() { WatchId = Id, Fragment = isFragment, EncodedEvents = changes.ConvertAll(Encode) }
             : new() { WatchId = Id, Fragment = isFragment, Events = changes.ConvertAll(ToEvent) };
-        return (response, Math.Max(_begun, changes[^1].Item.ModRevision), changes.Sum(change => change.Bytes + EventOverheadBytes) * (isEncoded ? 1 : 2));
+        long bytes = changes.Sum(change => change.Bytes + EventOverheadBytes) * (isEncoded ? 1 : 2);
+        return (response, Math.Max(_startRevision, changes[^1].Item.ModRevision), bytes);
     }
 
     private static Event ToEvent(WatchedChange change) => change.Item.Version == 0

@@ -6,22 +6,23 @@ using DotNext.Buffers;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The same methods as JSON over HTTP/1.1, as etcd's gateway has them. Bodies may have any media type.</summary>
-internal sealed class JsonGateway(KvService store, BodyReader bodies, CallGuard guard)
+/// <summary>etcd's gRPC gateway: the same methods as JSON over HTTP/1.1. Bodies may have any media type.</summary>
+internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterceptor interceptor, MessageMemoryLimiter memory)
 {
-    /// <summary>The longest request. In base64, it is a third longer than what it holds.</summary>
+    private static readonly EndpointPolicy PublicLimit = new() { BodyLimit = MessageMemoryLimiter.CheckPublicAsync };
+
+    /// <summary>The limit on a request body. In base64, a body is a third longer than its content.</summary>
     public BodyLimit BodyLimit { get; } = bytes => store.CheckTransactionAsync(bytes / 4 * 3);
 
-    /// <summary>Answers a request that has one answer.</summary>
-    public async ValueTask<Problem?> AnswerAsync<TRequest, TResponse>(
-        HttpContext context, ApiRequest request, Func<EtcdCall, TRequest, Task<TResponse>> answer)
+    /// <summary>Serves a unary method.</summary>
+    public async ValueTask<Problem?> CallAsync<TRequest, TResponse>(
+        HttpContext context, ApiRequest request, Func<EtcdCall, TRequest, Task<TResponse>> handler)
         where TRequest : class, new()
     {
         (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, maxCount: 1);
@@ -32,14 +33,14 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, CallGuard 
 
         try
         {
-            guard.Check(context, requests[0]);
-            TResponse message = await answer(new EtcdCall(request.Call, context.RequestAborted) { Http = context }, requests[0]);
-            if (await guard.Memory.HoldAsync(context, message, isJson: true))
+            interceptor.Check(context, requests[0]);
+            TResponse message = await handler(new EtcdCall(request.Call, context.RequestAborted) { Http = context }, requests[0]);
+            if (await memory.HoldAsync(context, message, isJson: true))
             {
                 context.Response.ContentType = MediaTypes.Json;
                 await WriteLongAsync(context.Response.BodyWriter, message);
 
-                // The permit must last until the client has it.
+                // The memory permit must last until the client has read the response.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
                 return null;
             }
@@ -48,19 +49,19 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, CallGuard 
         }
         catch (AccessDeniedException denied)
         {
-            EtcdRefusal.WriteJson(context.Response, EtcdErrors.Of(denied).Status);
+            EtcdErrorFormat.WriteJson(context.Response, EtcdErrors.Of(denied).Status);
         }
         catch (RpcException refused)
         {
-            EtcdRefusal.WriteJson(context.Response, refused.Status);
+            EtcdErrorFormat.WriteJson(context.Response, refused.Status);
         }
 
         return null;
     }
 
-    /// <summary>Answers a request with a line of JSON for each message.</summary>
+    /// <summary>Serves a streaming method, with a line of JSON for each message.</summary>
     public async ValueTask<Problem?> StreamAsync<TRequest, TResponse>(
-        HttpContext context, ApiRequest request, Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> answer)
+        HttpContext context, ApiRequest request, Func<EtcdCall, List<TRequest>, IServerStreamWriter<TResponse>, Task> handler)
         where TRequest : class, new()
     {
         (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, int.MaxValue);
@@ -73,11 +74,11 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, CallGuard 
         {
             context.Response.BeginStream(MediaTypes.Json);
             EtcdCall own = new(request.Call, context.RequestAborted);
-            await guard.RunAsync(context, own, call => answer(call, new ListReader<TRequest>(requests), new LineWriter<TResponse>(context.Response)));
+            await interceptor.RunStreamAsync(context, own, call => handler(call, requests, new LineWriter<TResponse>(context.Response)));
         }
         catch (RpcException refused)
         {
-            EtcdRefusal.WriteStreamEnd(context.Response, refused.Status);
+            EtcdErrorFormat.WriteStreamEnd(context.Response, refused.Status);
         }
 
         return null;
@@ -148,13 +149,12 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, CallGuard 
     }
 
     /// <summary>Reads the body. An empty one is a request without fields.</summary>
-    /// <returns>At least one message; or none, and either the problem, or null if the client has got its answer.</returns>
+    /// <returns>At least one message, or the problem. Both are null if this method has already written an error.</returns>
     private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
         where T : new()
     {
         using BodyBuffer body = bodies.NewBuffer();
-        ApiRoute route = request.Caller.Refusal is null ? request.Route : request.Route with { BodyLimit = CallMemory.CheckPublicAsync };
-        if (await bodies.ReadAsync(context, route, body) is { } refused)
+        if (await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Route, body) is { } refused)
         {
             return (null, refused);
         }
@@ -165,7 +165,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, CallGuard 
         }
         catch (JsonException malformed)
         {
-            EtcdRefusal.WriteJson(context.Response, new Status(StatusCode.InvalidArgument, $"the body is not such a request: {malformed.Message}"));
+            EtcdErrorFormat.WriteJson(context.Response, new Status(StatusCode.InvalidArgument, $"the body is not such a request: {malformed.Message}"));
             return (null, null);
         }
     }

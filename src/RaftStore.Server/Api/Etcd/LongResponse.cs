@@ -3,12 +3,12 @@ using System.Buffers.Binary;
 using System.IO.Pipelines;
 using DotNext.Buffers;
 using RaftStore.Etcd;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would encode all of it into memory, and forget it there.</summary>
+/// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would buffer all of it in memory that the budget does not
+/// count.</summary>
 /// <remarks>Protobuf lets fields come in any order. So a message is what the serializer makes of it, followed by its <see cref="DeferredItems"/>.</remarks>
 internal sealed class LongResponse
 {

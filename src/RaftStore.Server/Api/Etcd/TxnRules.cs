@@ -5,7 +5,7 @@ using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Which transactions etcd 3.5.30 refuses before it applies them. The state machine would take more.</summary>
+/// <summary>Which transactions etcd 3.5.30 refuses before it applies them. The state machine alone would accept more.</summary>
 internal static class TxnRules
 {
     private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder =

@@ -3,7 +3,6 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -12,14 +11,14 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>A client's stream of watches. Each watch reads its changes in a task of its own, and they take turns to send.</summary>
-/// <param name="progressInterval">How long a watch that asked for news of its progress may be silent.</param>
+/// <summary>One gRPC stream of watches. Each watch reads its changes in its own task; a lock serializes their responses.</summary>
+/// <param name="progressInterval">The interval of progress notifications, for watches that ask for them.</param>
 internal sealed class WatchSession(
-    NodeService host, KvService store, WatchService watches, EtcdCall call, CallMemory memory, TimeSpan progressInterval,
-    IServerStreamWriter<WatchResponse> answers)
+    NodeService node, KvService store, WatchService watches, EtcdCall call, MessageMemoryLimiter memory, TimeSpan progressInterval,
+    IServerStreamWriter<WatchResponse> responses)
     : IAsyncDisposable
 {
-    /// <summary>The id in answers that concern no watch, or all of them.</summary>
+    /// <summary>The id in responses that concern no watch, or all of them.</summary>
     private const long NoWatch = -1;
 
     /// <summary>How much memory the changes from history in one response may take, in bytes, unless one revision needs more.</summary>
@@ -31,20 +30,20 @@ internal sealed class WatchSession(
     /// <summary>How many ids of compacted watches to remember for clients that never cancel them.</summary>
     private const int MaxCompacted = 10_000;
 
-    /// <summary>How long a stream stays open that can have no watch, because its client is not logged in.</summary>
-    private static readonly TimeSpan StrangerLifetime = TimeSpan.FromSeconds(8);
+    /// <summary>How long the stream of an unauthenticated client stays open. It cannot create watches.</summary>
+    private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
 
-    /// <summary>How often to look whether all changes up to the latest revision are sent, when the client asked for its progress.</summary>
-    private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(5);
+    /// <summary>After a progress request, the first delay before checking that all changes are sent. It doubles with each check.</summary>
+    private static readonly TimeSpan ProgressDelay = TimeSpan.FromMilliseconds(5);
 
-    private static readonly TimeSpan MaxProgressPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxProgressDelay = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
 
-    /// <summary>Whoever holds it may send, and may change the watches.</summary>
-    private readonly SemaphoreSlim _turn = new(1, 1);
+    /// <summary>Guards the response stream and the set of watches.</summary>
+    private readonly SemaphoreSlim _sendLock = new(1, 1);
 
     private readonly Dictionary<long, EtcdWatcher> _watches = [];
 
@@ -54,17 +53,17 @@ internal sealed class WatchSession(
     private readonly List<Task> _tasks = [];
     private readonly object _memoryOwner = call.Http is { } http ? ResponseMemory.OwnerOf(http) : new object();
     private long _nextId;
-    private bool _owesProgress;
+    private bool _isProgressPending;
     private volatile ExceptionDispatchInfo? _failure;
 
-    /// <summary>Carries out the client's requests until it disconnects.</summary>
+    /// <summary>Handles the client's requests until it disconnects.</summary>
     /// <exception cref="RpcException">This node cannot serve the stream any more.</exception>
     public async Task RunAsync(IAsyncStreamReader<WatchRequest> requests)
     {
-        if (call.Service.Caller.Refusal is { } stranger)
+        if (call.Service.Caller.Refusal is { } unauthenticated)
         {
-            _failure = ExceptionDispatchInfo.Capture(EtcdErrors.Of(stranger));
-            _end.CancelAfter(StrangerLifetime);
+            _failure = ExceptionDispatchInfo.Capture(EtcdErrors.Of(unauthenticated));
+            _end.CancelAfter(UnauthenticatedLifetime);
         }
 
         try
@@ -73,7 +72,7 @@ internal sealed class WatchSession(
         }
         catch (OperationCanceledException) when (_failure is not null)
         {
-            // A watch has ended the stream. The client hears why below.
+            // A watch has ended the stream. Its error is thrown below.
         }
 
         _failure?.Throw();
@@ -84,7 +83,7 @@ internal sealed class WatchSession(
     {
         await _end.CancelAsync();
         await Task.WhenAll(_tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _turn.Dispose();
+        _sendLock.Dispose();
         _end.Dispose();
     }
 
@@ -106,14 +105,14 @@ internal sealed class WatchSession(
             {
                 await EndAsync(cancel.WatchId, new WatchResponse { WatchId = cancel.WatchId, Canceled = true });
             }
-            else if (request.ProgressRequest is not null && !_owesProgress && call.Service.Caller.Refusal is null)
+            else if (request.ProgressRequest is not null && !_isProgressPending && call.Service.Caller.Refusal is null)
             {
-                _owesProgress = true;
-                _tasks.Add(TellProgressAsync());
+                _isProgressPending = true;
+                _tasks.Add(SendProgressAsync());
             }
         }
 
-        // The client has nothing more to ask, and goes on reading.
+        // The client has half-closed the stream, and keeps reading.
         await Task.Delay(Timeout.Infinite, _end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -121,7 +120,7 @@ internal sealed class WatchSession(
     {
         WatchQuery? query = EtcdWatcher.ToQuery(request);
         string? refusal = request.StartRevision < 0 ? EtcdErrors.Compacted().Status.Detail
-            : call.Service.Caller.Refusal is { } stranger ? ReasonOf(EtcdErrors.Of(stranger))
+            : call.Service.Caller.Refusal is { } unauthenticated ? ReasonOf(EtcdErrors.Of(unauthenticated))
             : query is null ? "mvcc: watcher range is empty" : null;
         (WatchStream? stream, Problem? problem) = (null, null);
         try
@@ -136,7 +135,7 @@ internal sealed class WatchSession(
 
         if (refusal is not null)
         {
-            // The other watches of the stream go on.
+            // The other watches of the stream continue.
             await SendAsync(Refusal(refusal));
             return;
         }
@@ -157,53 +156,53 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>A watch from now on begins after all that the cluster has acknowledged. Without a majority it begins, as in etcd, at this node's
-    /// revision.</summary>
+    /// <summary>A watch without a start revision begins after every acknowledged write. Without a quorum it begins at this node's revision, as in
+    /// etcd.</summary>
     private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
         long after = startRevision - 1;
         if (startRevision == 0)
         {
-            if (!host.Status.Leader.IsNone)
+            if (!node.Status.Leader.IsNone)
             {
-                await host.ConfirmReadAsync(ConfirmTimeoutMs);
+                await node.ConfirmReadAsync(ConfirmTimeoutMs);
             }
 
-            after = host.Header().Revision;
+            after = node.Header().Revision;
         }
 
         return await watches.WatchAsync(call.Service, query, after);
     }
 
-    /// <summary>An error as Go prints it. jetcd logs in again when it reads that of an invalid token.</summary>
+    /// <summary>Formats an error as Go does. jetcd logs in again when it sees that text for an invalid token.</summary>
     private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
-    /// <summary>Gives a watch its id, tells the client, and begins to follow it.</summary>
+    /// <summary>Assigns a watch its id, confirms it to the client, and starts sending its events.</summary>
     /// <param name="stream">Null if its start has been compacted. If this throws, the caller still owns it.</param>
     private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
     {
-        await _turn.WaitAsync(_end.Token);
+        await _sendLock.WaitAsync(_end.Token);
         try
         {
             if (request.WatchId != 0 && IsInUse(request.WatchId))
             {
-                await answers.WriteAsync(Refusal("mvcc: duplicate watch ID provided on the WatchStream"), _end.Token);
+                await responses.WriteAsync(Refusal("mvcc: duplicate watch ID provided on the WatchStream"), _end.Token);
                 stream?.Dispose();
                 return;
             }
 
             long id = request.WatchId != 0 ? request.WatchId : FreeId();
-            ResponseHeader header = request.StartRevision == 0 && stream is not null ? host.HeaderAt(stream.Revision) : host.Header();
-            await answers.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
+            ResponseHeader header = request.StartRevision == 0 && stream is not null ? node.HeaderAt(stream.Revision) : node.Header();
+            await responses.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
             if (stream is null)
             {
                 KeepId(id);
-                await answers.WriteAsync(
-                    new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = host.View!.WatchableRevision }, _end.Token);
+                await responses.WriteAsync(
+                    new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = node.View!.WatchableRevision }, _end.Token);
                 return;
             }
 
-            // Clients expect what they have missed in one answer.
+            // Clients expect what they have missed in one response.
             stream.PieceBytes = MaxHistoryBytes;
             stream.NeedsLeader = false;
             stream.MemoryOwner = _memoryOwner;
@@ -213,7 +212,7 @@ internal sealed class WatchSession(
         }
         finally
         {
-            _turn.Release();
+            _sendLock.Release();
         }
     }
 
@@ -238,7 +237,7 @@ internal sealed class WatchSession(
     }
 
     private WatchResponse Refusal(string reason) =>
-        new() { Header = host.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
+        new() { Header = node.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
 
     private async Task FollowAsync(EtcdWatcher watch)
     {
@@ -252,10 +251,10 @@ internal sealed class WatchSession(
                 long revision = watch.Stream.Revision;
                 if (messages.Count > 0)
                 {
-                    // Only gRPC's calls have their request.
-                    foreach ((WatchResponse response, long last, long bytes) in watch.ToAnswers(messages, isEncoded: call.Http is not null))
+                    // Only a gRPC stream has an HttpContext here.
+                    foreach ((WatchResponse response, long last, long bytes) in watch.ToResponses(messages, isEncoded: call.Http is not null))
                     {
-                        await SendAsync(response with { Header = host.HeaderAt(last) }, watch, bytes);
+                        await SendAsync(response with { Header = node.HeaderAt(last) }, watch, bytes);
                     }
                 }
                 else if (watch.Stream.IsStalled)
@@ -264,7 +263,7 @@ internal sealed class WatchSession(
                 }
                 else if (watch.Request.ProgressNotify && watch.Stream.ResumeAt == 0 && revision >= watch.Request.StartRevision)
                 {
-                    await SendAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = watch.Id }, watch);
+                    await SendAsync(new WatchResponse { Header = node.HeaderAt(revision), WatchId = watch.Id }, watch);
                 }
             }
 
@@ -280,7 +279,7 @@ internal sealed class WatchSession(
         }
         catch (Exception failure)
         {
-            // The client must not take silence for a quiet store.
+            // End the stream, or the client would assume that nothing has changed.
             _failure = ExceptionDispatchInfo.Capture(failure);
             await _end.CancelAsync();
         }
@@ -291,11 +290,11 @@ internal sealed class WatchSession(
     }
 
     /// <summary>Tells the client a revision up to which every watch of the stream has sent everything.</summary>
-    private async Task TellProgressAsync()
+    private async Task SendProgressAsync()
     {
-        // A watch may begin at a revision that is far away.
-        TimeSpan pause = ProgressPause;
-        for (bool isTold = false; !isTold; pause = pause < MaxProgressPause ? pause * 2 : pause)
+        // Back off, because a watch may begin at a revision far in the future.
+        TimeSpan pause = ProgressDelay;
+        for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * 2 : pause)
         {
             await Task.Delay(pause, _end.Token);
             // The client may know of writes that this node has not applied yet.
@@ -304,26 +303,26 @@ internal sealed class WatchSession(
                 continue;
             }
 
-            await _turn.WaitAsync(_end.Token);
+            await _sendLock.WaitAsync(_end.Token);
             try
             {
-                isTold = _watches.Values.All(watch => watch.Request.StartRevision <= revision && watch.Stream.IsHandled(revision));
-                if (isTold)
+                isSent = _watches.Values.All(watch => watch.Request.StartRevision <= revision && watch.Stream.IsHandled(revision));
+                if (isSent)
                 {
-                    _owesProgress = false;
-                    await answers.WriteAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
+                    _isProgressPending = false;
+                    await responses.WriteAsync(new WatchResponse { Header = node.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
                 }
             }
             finally
             {
-                _turn.Release();
+                _sendLock.Release();
             }
         }
     }
 
     private async Task EndAsync(long id, WatchResponse last)
     {
-        await _turn.WaitAsync(_end.Token);
+        await _sendLock.WaitAsync(_end.Token);
         try
         {
             if (_watches.Remove(id, out EtcdWatcher? watch) || _compacted.Remove(id))
@@ -334,30 +333,30 @@ internal sealed class WatchSession(
                     KeepId(id);
                 }
 
-                await answers.WriteAsync(last with { Header = host.Header() }, _end.Token);
+                await responses.WriteAsync(last with { Header = node.Header() }, _end.Token);
             }
         }
         finally
         {
-            _turn.Release();
+            _sendLock.Release();
         }
     }
 
-    /// <summary>Sends an answer when it is its turn.</summary>
+    /// <summary>Sends a response under the lock.</summary>
     /// <param name="watch">The watch that it concerns. If that has ended, nothing is sent.</param>
     /// <param name="bytes">What it takes in the connection's buffer until the client has read it.</param>
-    private async Task SendAsync(WatchResponse answer, EtcdWatcher? watch = null, long bytes = 0)
+    private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null, long bytes = 0)
     {
-        await _turn.WaitAsync(watch?.Ended ?? _end.Token);
+        await _sendLock.WaitAsync(watch?.Ended ?? _end.Token);
         try
         {
             using IDisposable? permit = await memory.HoldForWatchAsync(_memoryOwner, bytes, watch?.Ended ?? _end.Token);
             watch?.Ended.ThrowIfCancellationRequested();
-            await answers.WriteAsync(answer, _end.Token);
+            await responses.WriteAsync(response, _end.Token);
         }
         finally
         {
-            _turn.Release();
+            _sendLock.Release();
         }
     }
 }

@@ -17,7 +17,7 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
-internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings, CommonHeaders common, Func<MemoryUsage> measureMemory)
+internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings, CommonHeaders common, MemoryService memoryUse, BodyReader bodies)
 {
     private readonly long _startedMs = Environment.TickCount64;
 
@@ -175,7 +175,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
 
     private void WriteMemory(Utf8JsonWriter json, bool showsParts)
     {
-        MemoryUsage memory = measureMemory();
+        MemoryUsage memory = memoryUse.Measure(bodies.ArrivingBytes);
         json.WriteStartObject("memory"u8);
         json.WriteNumber("usedBytes"u8, memory.ResidentBytes);
         json.WriteNumber("limitBytes"u8, memory.LimitBytes);

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
 using RaftStore.Services.Auth;
@@ -9,41 +10,46 @@ namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the paths, parameters and names of checks that etcd 3.5.30 has. They ignore unknown
 /// parameters: a probe that fails gets a node restarted.</summary>
-internal sealed class HealthEndpoints(NodeService host, RequestGate gate, CommonHeaders common)
+internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, ServerSettings settings)
 {
-    /// <summary>Probes give up soon, so a node that needs longer than this to confirm a read is not ready.</summary>
+    /// <summary>Probes time out quickly, so a node that needs longer than this to confirm a read is not ready.</summary>
     private const int ConfirmTimeoutMs = 1000;
 
-    /// <summary>A check by its name.</summary>
+    /// <summary>A named health check.</summary>
     /// <param name="RunAsync">Returns what is wrong, or null.</param>
     private sealed record Check(string Name, Func<ValueTask<string?>> RunAsync);
 
-    /// <summary>The routes: each probe, and each of its checks below it.</summary>
-    public IEnumerable<ApiRoute> Routes(bool servesEtcd)
+    /// <summary>Maps each probe, and each of its checks below it.</summary>
+    public void Map(IEndpointRouteBuilder routes)
     {
-        // The process answers, and that is all. A failed node ends its process, and restarting one that loads or waits for others would not help.
+        // Liveness only means that the server responds. A failed node stops, and restarting one that is loading or waiting would not help.
         Check[] live = [new("serializable_read", () => default)];
         Check[] ready =
         [
-            new("running", () => new(gate.IsStopping ? "shutting down" : null)),
-            new("data_corruption", () => new(host.StatusOrNull?.Divergence is null ? null : "the state differs from the others'; run kvctl member repair")),
+            new("running", () => new(node.Stopping.IsCancellationRequested ? "shutting down" : null)),
+            new("data_corruption", () => new(node.StatusOrNull?.Divergence is null ? null : "the state differs from the others'; run kvctl member repair")),
             new("serializable_read", () => new(CheckState())),
             new("linearizable_read", CheckReadAsync),
         ];
 
         // A learner serves our own API, so it is ready.
-        Check voter = new("non_learner", () => new(host.Members?.IsLearner(host.Id) == false ? null : "this node has no vote"));
-        return
-        [
-            Route("livez", "/livez", live), Route("readyz", "/readyz", ready),
-            .. live.Select(check => Route("livez", $"/livez/{check.Name}", [check])),
-            .. ready.Append(voter).Select(check => Route("readyz", $"/readyz/{check.Name}", [check])),
-            .. servesEtcd ? [new ApiRoute("etcd", "/health", "GET, HEAD", Needs.Nothing, RequiredPermission.None, HealthAsync) { IsProbe = true }] : Array.Empty<ApiRoute>(),
-        ];
+        Check voter = new("non_learner", () => new(node.Members?.IsLearner(node.Id) == false ? null : "this node has no vote"));
+        MapProbe(routes, "livez", live, live);
+        MapProbe(routes, "readyz", ready, [.. ready, voter]);
+        if (settings.ServesEtcd)
+        {
+            routes.MapGetAndHead("/health", HealthAsync).WithMetricName("etcd");
+        }
     }
 
-    private ApiRoute Route(string name, string path, Check[] checks)
-        => new(name, path, "GET, HEAD", Needs.Nothing, RequiredPermission.None, (context, _) => ProbeAsync(context, checks)) { IsProbe = true };
+    private void MapProbe(IEndpointRouteBuilder routes, string name, Check[] byDefault, Check[] all)
+    {
+        routes.MapGetAndHead($"/{name}", (context, _) => ProbeAsync(context, byDefault)).WithMetricName(name);
+        foreach (Check check in all)
+        {
+            routes.MapGetAndHead($"/{name}/{check.Name}", (context, _) => ProbeAsync(context, [check])).WithMetricName(name);
+        }
+    }
 
     private async ValueTask<Problem?> ProbeAsync(HttpContext context, Check[] checks)
     {
@@ -71,10 +77,10 @@ internal sealed class HealthEndpoints(NodeService host, RequestGate gate, Common
     private async ValueTask<Problem?> HealthAsync(HttpContext context, ApiRequest request)
     {
         IQueryCollection query = context.Request.Query;
-        string? fault = !host.IsStarted ? host.PhaseDetail
-            : Alarms.Of(host).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm ? $"ALARM {alarm}"
+        string? fault = !node.IsStarted ? node.PhaseDetail
+            : Alarms.Of(node).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm ? $"ALARM {alarm}"
             : query["serializable"] == "true" ? null
-            : host.Status.Leader.IsNone ? "RAFT NO LEADER"
+            : node.Status.Leader.IsNone ? "RAFT NO LEADER"
             : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : null;
         context.Response.StatusCode = fault is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         WholeBody.WriteJson(context.Response, json =>
@@ -90,9 +96,9 @@ internal sealed class HealthEndpoints(NodeService host, RequestGate gate, Common
         return null;
     }
 
-    private string? CheckState() => !host.IsStarted ? host.PhaseDetail : host.Status.Loading is { } loading
+    private string? CheckState() => !node.IsStarted ? node.PhaseDetail : node.Status.Loading is { } loading
         ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB") : null;
 
-    private async ValueTask<string?> CheckReadAsync() => !host.IsStarted
-        ? host.PhaseDetail : Outcomes.OfRead(await host.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;
+    private async ValueTask<string?> CheckReadAsync() => !node.IsStarted
+        ? node.PhaseDetail : Outcomes.OfRead(await node.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;
 }

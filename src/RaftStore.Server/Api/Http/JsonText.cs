@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.IO.Pipelines;
 using System.Text.Encodings.Web;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -11,9 +12,6 @@ internal static class JsonText
     /// <summary>Bytes written at a time. A multiple of three, so that base64 pads only at the end. It is small, because this many bytes, escaped, stay in
     /// memory while a slow client reads.</summary>
     private const int SliceBytes = 12 << 10;
-
-    /// <summary>When to flush: half of what the server buffers before it waits for the client.</summary>
-    private const int SendBytes = 32 << 10;
 
     /// <summary>The most that JSON escaping lengthens a byte: <c>\u0000</c>.</summary>
     private const int EscapeFactor = 6;
@@ -55,10 +53,6 @@ internal static class JsonText
         writer.Write("\""u8);
     }
 
-    /// <summary>Flushes if enough is written, and waits for a client that reads more slowly.</summary>
-    /// <returns>False if the client has disconnected.</returns>
-    public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
-
     /// <summary>Writes bytes of any length as a string, as base64 or as the UTF-8 they are, and flushes in between.</summary>
     /// <returns>False if the client has disconnected.</returns>
     public static async ValueTask<bool> WriteLongStringAsync(this PipeWriter writer, ReadOnlyMemory<byte> bytes, bool utf8)
@@ -87,8 +81,6 @@ internal static class JsonText
         writer.Write("\""u8);
         return true;
     }
-
-    private static async ValueTask<bool> FlushAsync(PipeWriter writer) => !(await writer.FlushAsync()).IsCompleted;
 
     /// <summary>The longest prefix of at most <paramref name="length"/> bytes that does not split a character of valid UTF-8.</summary>
     private static int WholeRunes(ReadOnlySpan<byte> utf8, int length)

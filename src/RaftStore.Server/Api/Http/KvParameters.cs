@@ -1,3 +1,4 @@
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
@@ -99,10 +100,6 @@ internal static class KvParameterNames
     public const KvParameters ForWatch = KvParameters.Key | KvParameters.Bounds | KvParameters.FromRevision | KvParameters.Previous | KvParameters.KeysOnly
         | KvParameters.Filter | KvParameters.Encoding | KvParameters.Progress;
 
-    /// <summary>Parameters planned for later versions. They get an error of their own, because ignoring one would do something that the client did not ask
-    /// for.</summary>
-    private static readonly string[] Future = ["force"];
-
     /// <summary>Finds a parameter by name.</summary>
     /// <param name="isBase64">True for the <c>…64</c> form.</param>
     /// <returns><see cref="KvParameters.None"/> if there is no such parameter.</returns>
@@ -162,12 +159,5 @@ internal static class KvParameterNames
     };
 
     /// <summary>The error for an unknown parameter.</summary>
-    public static Problem Unknown(ReadOnlySpan<char> name)
-    {
-        string shown = name.Length <= 64 ? name.ToString() : string.Concat(name[..64], "…");
-        return Future.Contains(shown)
-            ? new Problem(ProblemType.NotSupported,
-                $"This version does not support the parameter '{shown}' yet. Nothing was done.")
-            : new Problem(ProblemType.InvalidParameter, $"'{shown}' is not a parameter of this request.");
-    }
+    public static Problem Unknown(ReadOnlySpan<char> name) => QueryReader.Unknown(name);
 }

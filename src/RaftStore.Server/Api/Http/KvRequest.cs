@@ -20,7 +20,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = n
     private int _keyLength;
 
     /// <summary>The request as it came from its route.</summary>
-    public ApiRequest Received { get; set; }
+    public ApiRequest Received { get; set; } = null!;
 
     /// <summary>Who sent the request.</summary>
     public ServiceCall Call => Received.Call;
@@ -125,7 +125,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = n
     {
         Value.Dispose();
         (_key, _keyLength) = (_key.Length > ShortKeyBytes ? new byte[ShortKeyBytes] : _key, 0);
-        Received = default;
+        Received = null!;
         Given = KvParameters.None;
         Prefix = null;
         Start = null;

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
@@ -6,10 +7,10 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>GET /</c>: tells people who open the address in a browser what this is and where to look.</summary>
-internal sealed class WelcomeEndpoint(CommonHeaders common, string nodeName)
+internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings settings)
 {
     private readonly byte[] _text = Encoding.UTF8.GetBytes($"""
-        RaftStore {ServerVersion.Text}, node {nodeName}: a replicated key-value store.
+        RaftStore {ServerVersion.Text}, node {settings.Name}: a replicated key-value store.
 
         /v1/kv/KEY    read a key with GET, write it with PUT, delete it with DELETE
         /v1/kv        list keys

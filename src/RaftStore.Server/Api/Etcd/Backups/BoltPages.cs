@@ -29,7 +29,7 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
     private const int MetaPages = 2;
     private const int ChecksumAt = 56;
 
-    private int _begun;
+    private int _startRevision;
 
     /// <summary>How many pages are written.</summary>
     public long Count { get; private set; }
@@ -60,22 +60,22 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
     /// <returns>Its body, all zeros. Fill it before you call <see cref="End"/>.</returns>
     public Span<byte> Begin(ushort kind, int elements, int bodyBytes)
     {
-        _begun = (HeaderBytes + bodyBytes + PageBytes - 1) / PageBytes;
-        Span<byte> page = target.GetSpan(_begun * PageBytes)[..(_begun * PageBytes)];
+        _startRevision = (HeaderBytes + bodyBytes + PageBytes - 1) / PageBytes;
+        Span<byte> page = target.GetSpan(_startRevision * PageBytes)[..(_startRevision * PageBytes)];
         page.Clear();
         BinaryPrimitives.WriteInt64LittleEndian(page, Count);
         BinaryPrimitives.WriteUInt16LittleEndian(page[8..], kind);
         BinaryPrimitives.WriteUInt16LittleEndian(page[10..], (ushort)elements);
-        BinaryPrimitives.WriteInt32LittleEndian(page[12..], _begun - 1);
+        BinaryPrimitives.WriteInt32LittleEndian(page[12..], _startRevision - 1);
         return page[HeaderBytes..];
     }
 
     /// <summary>Ends the page, and returns its number.</summary>
     public long End()
     {
-        target.Advance(_begun * PageBytes);
-        Count += _begun;
-        return Count - _begun;
+        target.Advance(_startRevision * PageBytes);
+        Count += _startRevision;
+        return Count - _startRevision;
     }
 
     private static ulong Fnv1a(ReadOnlySpan<byte> bytes)

@@ -80,7 +80,7 @@ internal static class EtcdDatabase
     private static Row[] Compaction(long revision) =>
         [("finishedCompactRev"u8.ToArray(), RevisionKey(revision, place: 0)), ("scheduledCompactRev"u8.ToArray(), RevisionKey(revision, place: 0))];
 
-    /// <summary>How etcd names a change: by its revision, and its place among the changes of that revision.</summary>
+    /// <summary>How etcd names a change: by its revision, and its position among the changes of that revision.</summary>
     private static byte[] RevisionKey(long revision, long place) => [.. BigEndian(revision), (byte)'_', .. BigEndian(place)];
 
     private static byte[] BigEndian(long number)

@@ -12,24 +12,6 @@ namespace RaftStore.Server.Api.Http.Auth;
 /// <summary><c>/v1/auth</c>: users, roles and tokens, and whether rights are checked.</summary>
 internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonHeaders common)
 {
-    private const string Whole = "GET, HEAD, PUT, DELETE";
-    private const string Reading = "GET, HEAD";
-
-    /// <summary>Its routes.</summary>
-    public IEnumerable<ApiRoute> Routes =>
-    [
-        new ApiRoute("auth", "/v1/auth", Reading, Needs.State, RequiredPermission.None, StatusAsync),
-        new ApiRoute("auth", "/v1/auth/enable", "POST", Needs.State, RequiredPermission.Auth, (context, request) => SwitchAsync(context, request, isOn: true)),
-        new ApiRoute("auth", "/v1/auth/disable", "POST", Needs.State, RequiredPermission.Auth, (context, request) => SwitchAsync(context, request, isOn: false)),
-        new ApiRoute("login", "/v1/auth/login", "POST", Needs.State, RequiredPermission.None, LogInAsync),
-        new ApiRoute("auth", "/v1/auth/users", Reading, Needs.State, RequiredPermission.Auth, ListUsersAsync),
-        new ApiRoute("auth", "/v1/auth/users/{name}", Whole, Needs.State, RequiredPermission.Auth | RequiredPermission.OrSelf, HandleUserAsync),
-        new ApiRoute("auth", "/v1/auth/roles", Reading, Needs.State, RequiredPermission.Auth, ListRolesAsync),
-        new ApiRoute("auth", "/v1/auth/roles/{name}", Whole, Needs.State, RequiredPermission.Auth, HandleRoleAsync),
-        new ApiRoute("auth", "/v1/auth/tokens", "GET, HEAD, POST", Needs.State, RequiredPermission.Auth, HandleTokensAsync),
-        new ApiRoute("auth", "/v1/auth/tokens/{name}", "DELETE", Needs.State, RequiredPermission.Auth, DeleteTokenAsync),
-    ];
-
     private static Problem NoUser(string name) => new(ProblemType.UserNotFound, $"There is no user '{name}'.");
 
     private static Problem NoRole(string name) => new(ProblemType.RoleNotFound, $"There is no role '{name}'.");
@@ -42,14 +24,17 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return QueryReader.ParseFlag(request.Target, known: null, out _) ?? (auth.Knows(name) ? null : AuthJson.CheckName(name));
     }
 
-    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(
+    /// <summary>Handles <c>GET /v1/auth</c>.</summary>
+    public ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(
         QueryReader.ParseFlag(request.Target, known: null, out _) ?? Write(context, json => json.WriteBoolean("enabled"u8, auth.IsEnabled)));
 
-    private async ValueTask<Problem?> SwitchAsync(HttpContext context, ApiRequest request, bool isOn) =>
+    /// <summary>Handles <c>POST /v1/auth/enable</c> and <c>/disable</c>.</summary>
+    public async ValueTask<Problem?> SwitchAsync(HttpContext context, ApiRequest request, bool isOn) =>
         QueryReader.ParseFlag(request.Target, known: null, out _) ?? await auth.SwitchAsync(request.Call, isOn)
         ?? Write(context, json => json.WriteBoolean("enabled"u8, isOn));
 
-    private async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>POST /v1/auth/login</c>.</summary>
+    public async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request)
     {
         AuthBody body = new();
         if (await ReadAsync(context, request, body, "user", "password") is { } malformed)
@@ -61,13 +46,15 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return refused ?? Write(context, json => AuthJson.Write(json, made!));
     }
 
-    private async ValueTask<Problem?> ListUsersAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>GET /v1/auth/users</c>.</summary>
+    public async ValueTask<Problem?> ListUsersAsync(HttpContext context, ApiRequest request)
     {
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
         return refused ?? Write(context, json => AuthJson.WriteAll(json, "users"u8, rules!.Accounts.Where(account => !account.IsToken)));
     }
 
-    private async ValueTask<Problem?> HandleUserAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>/v1/auth/users/{name}</c>.</summary>
+    public async ValueTask<Problem?> HandleUserAsync(HttpContext context, ApiRequest request)
     {
         if (NameIn(request, out string name) is { } malformed)
         {
@@ -93,13 +80,15 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return refused ?? (rules!.FindUser(name) is { } user ? Write(context, json => AuthJson.Write(json, user)) : NoUser(name));
     }
 
-    private async ValueTask<Problem?> ListRolesAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>GET /v1/auth/roles</c>.</summary>
+    public async ValueTask<Problem?> ListRolesAsync(HttpContext context, ApiRequest request)
     {
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
         return refused ?? Write(context, json => AuthJson.WriteAll(json, "roles"u8, rules!.Roles));
     }
 
-    private async ValueTask<Problem?> HandleRoleAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>/v1/auth/roles/{name}</c>.</summary>
+    public async ValueTask<Problem?> HandleRoleAsync(HttpContext context, ApiRequest request)
     {
         if (NameIn(request, out string name) is { } malformed)
         {
@@ -132,7 +121,8 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return refused ?? (rules!.FindRole(name) is { } found ? Write(context, json => AuthJson.Write(json, found)) : NoRole(name));
     }
 
-    private async ValueTask<Problem?> HandleTokensAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>/v1/auth/tokens</c>.</summary>
+    public async ValueTask<Problem?> HandleTokensAsync(HttpContext context, ApiRequest request)
     {
         if (!HttpMethods.IsPost(context.Request.Method))
         {
@@ -154,7 +144,8 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         });
     }
 
-    private async ValueTask<Problem?> DeleteTokenAsync(HttpContext context, ApiRequest request) => NameIn(request, out string name)
+    /// <summary>Handles <c>DELETE /v1/auth/tokens/{name}</c>.</summary>
+    public async ValueTask<Problem?> DeleteTokenAsync(HttpContext context, ApiRequest request) => NameIn(request, out string name)
         ?? await RemoveAsync(context, request, rules => rules.FindToken(name), new Problem(ProblemType.TokenNotFound, $"There is no token '{name}'."));
 
     private async ValueTask<Problem?> RemoveAsync(HttpContext context, ApiRequest request, Func<AuthView, AuthRecord?> find, Problem missing)

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using DotNext.Buffers;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;

@@ -9,9 +9,9 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Charges the <see cref="MemoryBudget"/> for calls whose clients may be slow: long requests that have not arrived yet, and long responses that
 /// nobody has read yet.</summary>
-internal sealed class CallMemory(MemoryBudget budget)
+internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 {
-    /// <summary>Less than this is not counted. The number of calls limits it.</summary>
+    /// <summary>Shorter messages are not charged. The limit on concurrent calls bounds their total.</summary>
     public const int FreeBytes = 4 << 10;
 
     /// <summary>gRPC's clients take less than 2 GiB in one message.</summary>
@@ -20,7 +20,7 @@ internal sealed class CallMemory(MemoryBudget budget)
     /// <summary>In base64, with its names, an item takes up to this many times as much as in protobuf.</summary>
     private const int JsonFactor = 2;
 
-    private static readonly TimeSpan PublicPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
 
@@ -30,9 +30,10 @@ internal sealed class CallMemory(MemoryBudget budget)
     /// <summary>The memory for sending items in chunks, in bytes.</summary>
     public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
 
-    /// <summary>Counts a request while it arrives.</summary>
-    /// <param name="isPublic">True if anybody may send it. Then it must be short and arrive soon, so that strangers take nothing of the shared memory.</param>
-    public void Watch(HttpContext context, bool isPublic = false)
+    /// <summary>Charges a gRPC request to the budget while it arrives.</summary>
+    /// <param name="isPublic">True if anybody may send it. Then it must be short and arrive soon, so that unauthenticated clients take no shared
+    /// memory.</param>
+    public void LimitRequest(HttpContext context, bool isPublic = false)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } server)
         {
@@ -40,7 +41,7 @@ internal sealed class CallMemory(MemoryBudget budget)
             server.MaxRequestBodySize = null;
         }
 
-        ArrivingRequest request = new(budget.Requests, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicPatience) : null);
+        ArrivingRequest request = new(budget.Requests, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicTimeout) : null);
         context.Features.Set<IRequestBodyPipeFeature>(request);
         context.Response.RegisterForDispose(request);
     }
@@ -71,16 +72,16 @@ internal sealed class CallMemory(MemoryBudget budget)
         return true;
     }
 
-    /// <summary>Waits until there is memory to send a message of a watch. Give it back when the client has the message.</summary>
+    /// <summary>Waits until there is memory to send a message of a watch. Dispose of the permit when the client has read the message.</summary>
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>A plain refusal would tell the client that nothing has happened.</summary>
+    /// <summary>True if the call changed the store. An ordinary error would then wrongly tell the client that it did not.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
             && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
 
-    private static long SizeOf<T>(T answer) => answer switch
+    private static long SizeOf<T>(T response) => response switch
     {
         RangeResponse { Kvs: { } items } => SizeOf(items),
         DeleteRangeResponse { PrevKvs: { } items } => SizeOf(items),
@@ -103,7 +104,7 @@ internal sealed class CallMemory(MemoryBudget budget)
         return bytes;
     }
 
-    /// <summary>The body of a request, which counts what is held of it.</summary>
+    /// <summary>A request body that charges its buffered bytes to the budget.</summary>
     /// <param name="publicDeadline">Null unless anybody may send the request.</param>
     private sealed class ArrivingRequest(MemoryLimiter memory, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable

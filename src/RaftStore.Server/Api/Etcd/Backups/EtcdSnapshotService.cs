@@ -10,31 +10,31 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Etcd.Backups;
 
-/// <summary>Answers <c>etcdctl snapshot save</c> with a file that both etcd's tools and ours can restore; <see cref="EmbeddedSnapshot"/> draws it.</summary>
-/// <param name="version">The version of etcd that can restore it.</param>
-internal sealed class SnapshotCall(NodeService host, BackupService backups, string version)
+/// <summary>Responds to <c>etcdctl snapshot save</c> with a file that both etcd's tools and ours can restore; <see cref="EmbeddedSnapshot"/> describes the
+/// format.</summary>
+internal sealed class EtcdSnapshotService(NodeService node, BackupService backups, EtcdMaintenanceService maintenance)
 {
-    /// <summary>The most bytes in one answer.</summary>
+    /// <summary>The most bytes in one response.</summary>
     private const int BlobBytes = 64 << 10;
 
     /// <summary>Sends this node's state.</summary>
-    public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> answers)
+    public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> responses)
     {
-        if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(captured, answers, call.Cancelled)) is { } refused)
+        if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(captured, responses, call.Cancelled)) is { } refused)
         {
             // etcd's "too many requests" would not say what to do.
             throw refused.Type == ProblemType.Overloaded ? new RpcException(new Status(StatusCode.ResourceExhausted, refused.Detail)) : EtcdErrors.Of(refused);
         }
     }
 
-    private async Task SendAsync(CapturedState captured, IServerStreamWriter<SnapshotResponse> answers, CancellationToken cancellationToken)
+    private async Task SendAsync(CapturedState captured, IServerStreamWriter<SnapshotResponse> responses, CancellationToken cancellationToken)
     {
         using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, captured.Dropped);
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         ArrayBufferWriter<byte> piece = new(2 * BlobBytes);
         await SendStepsAsync(EtcdDatabase.WriteInSteps(captured.Reader, piece));
 
-        using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => piece.Write(bytes));
+        using SnapshotEncoder encoder = new(node.Cluster, captured.Metadata, bytes => piece.Write(bytes));
         await SendStepsAsync(captured.Reader.WriteSnapshotInSteps(encoder));
         encoder.Complete();
         piece.Write(EmbeddedSnapshot.PaddingAfter(encoder.LengthBytes));
@@ -61,8 +61,8 @@ internal sealed class SnapshotCall(NodeService host, BackupService backups, stri
             {
                 ReadOnlyMemory<byte> blob = piece.WrittenMemory.Slice(sent, Math.Min(BlobBytes, piece.WrittenCount - sent));
                 cutOff.CancelAfter(BackupService.Patience);
-                SnapshotResponse response = new() { Header = host.HeaderAt(captured.View.Revision), Blob = blob, Version = version };
-                await answers.WriteAsync(response, cutOff.Token);
+                SnapshotResponse response = new() { Header = node.HeaderAt(captured.View.Revision), Blob = blob, Version = maintenance.ClusterVersion };
+                await responses.WriteAsync(response, cutOff.Token);
             }
 
             piece.ResetWrittenCount();

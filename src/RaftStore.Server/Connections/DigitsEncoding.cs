@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes digits, and turns anything else into a letter. Kestrel reads <c>Content-Length</c> with it. Otherwise Kestrel would accept a sign
 /// before the digits, which RFC 9110 §8.6 forbids and other servers may read differently.</summary>

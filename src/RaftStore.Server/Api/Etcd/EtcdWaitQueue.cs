@@ -15,106 +15,33 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's services <c>Lock</c> and <c>Election</c>. Everyone who waits has a key under the name of the lock, and the oldest key wins. etcd's clients
-/// make the same keys themselves, so both queue together.</summary>
-internal sealed class QueueCalls(
-    NodeService host, KvService store, WatchService watches, EtcdKvService keys, EtcdTxnService transactions, CancellationToken stopping)
+/// <summary>The queue behind etcd's locks and elections. Each waiter has a key under the queue's name, and the oldest key wins. etcd's client libraries
+/// create the same keys themselves, so both kinds of waiters share one queue.</summary>
+internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchService watches, EtcdKvService keys, EtcdTxnService transactions)
 {
     /// <summary>The time to live of a lease that is made for a caller without one.</summary>
     private const long LeaseTtlMs = 60_000;
 
-    /// <summary>How long to try to leave a queue. Then the lease has ended, unless its owner still renews it.</summary>
-    private const int MaxLeavingTries = 120;
+    /// <summary>How often to retry leaving a queue. After that the lease has expired, unless its owner still renews it.</summary>
+    private const int MaxLeaveRetries = 120;
 
-    private static readonly TimeSpan LeavingPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan LeaveRetryDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Waits for a lock.</summary>
-    public async Task<LockResponse> LockAsync(EtcdCall call, LockRequest request)
-    {
-        (KeyValue own, _) = await EnterAsync(call, request.Name, request.Lease, value: null);
-        return new LockResponse { Header = host.Header(), Key = own.Key };
-    }
+    /// <summary>The keys of a queue.</summary>
+    public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Gives a lock back.</summary>
-    public async Task<HeaderResponse> UnlockAsync(EtcdCall call, UnlockRequest request) =>
-        new() { Header = (await keys.DeleteRangeAsync(call, new DeleteRangeRequest { Key = request.Key })).Header };
-
-    /// <summary>Waits until the caller is elected.</summary>
-    public async Task<CampaignResponse> CampaignAsync(EtcdCall call, CampaignRequest request)
-    {
-        (KeyValue own, ResponseHeader entered) = await EnterAsync(call, request.Name, request.Lease, request.Value);
-        return new CampaignResponse
-        {
-            Header = entered,
-            Leader = new LeaderKey { Name = request.Name, Key = own.Key, Rev = own.CreateRevision, Lease = own.Lease },
-        };
-    }
-
-    /// <summary>Changes the leader's value.</summary>
-    public async Task<HeaderResponse> ProclaimAsync(EtcdCall call, ProclaimRequest request)
-    {
-        LeaderKey leader = request.Leader ?? throw MissingLeader();
-        PutRequest put = new() { Key = leader.Key, Value = request.Value, Lease = leader.Lease };
-        return await IfLeaderAsync(call, leader, new RequestOp { RequestPut = put }) ?? throw NotLeader();
-    }
-
-    /// <summary>Steps down. Whoever does not lead has nothing to do.</summary>
-    public async Task<HeaderResponse> ResignAsync(EtcdCall call, ResignRequest request)
-    {
-        LeaderKey leader = request.Leader ?? throw MissingLeader();
-        DeleteRangeRequest delete = new() { Key = leader.Key };
-        return await IfLeaderAsync(call, leader, new RequestOp { RequestDeleteRange = delete }) ?? new HeaderResponse { Header = host.Header() };
-    }
-
-    /// <summary>Reads the leader's key.</summary>
-    public async Task<LeaderResponse> LeaderAsync(EtcdCall call, LeaderRequest request)
-    {
-        RangeResponse found = await OldestAsync(call, request.Name);
-        return found.Kvs is [var leader]
-            ? new LeaderResponse { Header = found.Header, Kv = leader } : throw EtcdErrors.Unknown("election: no leader");
-    }
-
-    /// <summary>Sends the leader's key, and every value that it proclaims. Then it does the same for the next leader.</summary>
-    public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> answers)
-    {
-        for (long sent = 0; ;)
-        {
-            RangeResponse found = await OldestAsync(call, request.Name);
-            (KeyValue? leader, long revision) = (found.Kvs?.FirstOrDefault(), found.Header!.Revision);
-            leader ??= await ChangesAsync(call, new WatchQuery(Under(request.Name)) { HasDeletes = false }, revision).FirstOrDefaultAsync();
-            if (leader is null)
-            {
-                continue;
-            }
-
-            revision = Math.Max(revision, leader.ModRevision);
-            IAsyncEnumerable<KeyValue> values = ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision).Prepend(leader);
-            await foreach (KeyValue value in values.TakeWhile(value => value.Version > 0).Where(value => value.ModRevision != sent))
-            {
-                sent = value.ModRevision;
-                await answers.WriteAsync(new LeaderResponse { Header = host.HeaderAt(Math.Max(revision, sent)), Kv = value }, call.Cancelled);
-            }
-        }
-    }
-
-    private static RpcException MissingLeader() => EtcdErrors.Unknown("\"leader\" field must be provided");
-
-    private static RpcException NotLeader() => EtcdErrors.Unknown("election: not leader");
-
-    private static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
-
-    /// <summary>All calls with one name and lease share a key, and a later one must not write it. So they meet at an idempotency key: of
-    /// <see cref="TryLeaveAsync"/> and <see cref="PinAsync"/>, only the first is carried out.</summary>
-    private static ServiceCall Once(EtcdCall call, KeyValue own) => call.Service with
+    /// <summary>All calls with one name and lease share a key, and a later call must not write it. They coordinate through an idempotency key instead: of
+    /// <see cref="TryLeaveAsync"/> and <see cref="PinAsync"/>, only the first is applied.</summary>
+    private static ServiceCall Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
         Guard = new WriteGuard(FormattableString.Invariant($"queue-{own.CreateRevision}-{XxHash64.HashToUInt64(own.Key.Span):x}"), 0, Lock: null, 0),
     };
 
-    /// <summary>Joins a queue, and waits until nobody is before the caller.</summary>
+    /// <summary>Joins a queue, and waits until the caller is first.</summary>
     /// <param name="value">What the key must hold; null to leave an existing one as it is.</param>
     /// <returns>The caller's key, and the header of the transaction that joined.</returns>
-    private async Task<(KeyValue Own, ResponseHeader Entered)> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte>? value)
+    public async Task<(KeyValue Own, ResponseHeader Entered)> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte>? value)
     {
         if (lease == 0)
         {
@@ -126,7 +53,7 @@ internal sealed class QueueCalls(
         byte[] key = [.. name.Span, .. Encoding.ASCII.GetBytes("/" + digits)];
         RequestOp read = new() { RequestRange = new RangeRequest { Key = key } };
         RequestOp put = new() { RequestPut = new PutRequest { Key = key, Value = value.GetValueOrDefault(), Lease = lease } };
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, node.Stopping);
         call = call with { Cancelled = end.Token, Http = null };
         while (true)
         {
@@ -161,11 +88,11 @@ internal sealed class QueueCalls(
             }
             catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
             {
-                // The caller has gone, or hears that it has no place in the queue. Then its key must not hold up those behind it.
-                // That also holds if they have lost the permission for it.
-                Func<Task<bool>> leave = () => TryLeaveAsync(Once(call, own), Under(name), own, isCreator: entered.Succeeded);
-                _ = await leave() ? Task.CompletedTask : Task.Run(() => KeepTryingAsync(leave), CancellationToken.None);
-                throw stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
+                // The caller has disconnected or gets an error, so its key must not block later waiters.
+                // The key is deleted even if the caller has lost the permission for it.
+                Func<Task<bool>> leave = () => TryLeaveAsync(Idempotent(call, own), Under(name), own, isCreator: entered.Succeeded);
+                _ = await leave() ? Task.CompletedTask : Task.Run(() => RetryLeaveAsync(leave), CancellationToken.None);
+                throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
             }
         }
     }
@@ -207,11 +134,11 @@ internal sealed class QueueCalls(
     }
 
     /// <summary>Keeps trying to leave after the call has failed.</summary>
-    private async Task KeepTryingAsync(Func<Task<bool>> leave)
+    private async Task RetryLeaveAsync(Func<Task<bool>> leave)
     {
-        for (int i = 0; i < MaxLeavingTries && !stopping.IsCancellationRequested; i++)
+        for (int i = 0; i < MaxLeaveRetries && !node.Stopping.IsCancellationRequested; i++)
         {
-            await Task.Delay(LeavingPause, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(LeaveRetryDelay, node.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (await leave())
             {
                 return;
@@ -222,12 +149,12 @@ internal sealed class QueueCalls(
     /// <summary>Makes sure that no failed call deletes a key from now on.</summary>
     /// <returns>True if one has already tried to.</returns>
     private async Task<bool> PinAsync(EtcdCall call, KeyValue own) =>
-        (await store.WriteAsync(Once(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
+        (await store.WriteAsync(Idempotent(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
         && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
 
     /// <summary>Deletes a failed call's key, unless it is pinned.</summary>
     /// <param name="isCreator">False if an earlier call has created the key. That one may have the lock, so the key stays if it is the oldest.</param>
-    /// <returns>False if the cluster did not answer.</returns>
+    /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
     {
         (KvOperations delete, KvOperations unlessOldest) = (new(), new());
@@ -245,7 +172,9 @@ internal sealed class QueueCalls(
         return left.Problem is null || left.Problem.Type == ProblemType.KeyReused;
     }
 
-    private async Task<HeaderResponse?> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
+    /// <summary>Applies an operation if the leader's key still exists.</summary>
+    /// <returns>Null if it does not.</returns>
+    public async Task<HeaderResponse?> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
     {
         TxnResponse done = await TxnAsync(call, new TxnRequest
         {
@@ -255,7 +184,7 @@ internal sealed class QueueCalls(
         return done.Succeeded ? new HeaderResponse { Header = done.Header } : null;
     }
 
-    /// <summary>These services of etcd 3.5.30 are clients of its store, and pass its refusals on without their code.</summary>
+    /// <summary>These services of etcd 3.5.30 are clients of its store, and pass its errors on without their status code.</summary>
     private async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         try
@@ -268,20 +197,8 @@ internal sealed class QueueCalls(
         }
     }
 
-    private Task<RangeResponse> OldestAsync(EtcdCall call, ReadOnlyMemory<byte> name)
-    {
-        KeyRange range = Under(name);
-        return keys.RangeAsync(call with { Http = null }, new RangeRequest
-        {
-            Key = range.Start,
-            RangeEnd = range.End!.Value,
-            SortTarget = SortTarget.Create,
-            Limit = 1,
-        });
-    }
-
-    /// <summary>The changes after a revision, with version 0 for a delete. They end where history no longer tells.</summary>
-    private async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
+    /// <summary>The changes after a revision, with version 0 for a delete. The sequence ends if history has been compacted.</summary>
+    public async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
         (WatchStream? stream, Problem? problem) = await watches.WatchAsync(call.Service, query, afterRevision);
         using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
@@ -289,7 +206,7 @@ internal sealed class QueueCalls(
         {
             if (changes.IsStalled)
             {
-                throw host.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
+                throw node.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
             }
 
             await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);

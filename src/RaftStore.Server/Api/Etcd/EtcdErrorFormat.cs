@@ -2,26 +2,23 @@ using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.WebUtilities;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Answers calls of etcd's API that are refused, also before they reach their handler.</summary>
-internal static class EtcdRefusal
+/// <summary>Writes errors as etcd's clients expect them: as a gRPC status, or as the JSON gateway's error object.</summary>
+internal sealed class EtcdErrorFormat : IErrorFormat
 {
     private const string GrpcMediaType = "application/grpc";
     private const string JsonPath = "/v3";
 
-    /// <summary>Where a request keeps the error that the JSON API has answered with.</summary>
+    /// <summary>The key in <see cref="HttpContext.Items"/> for the error that the JSON gateway wrote.</summary>
     private static readonly object JsonError = new();
 
-    /// <summary>Writes the error as etcd's clients expect it.</summary>
-    /// <returns>False if the request belongs to another API.</returns>
-    public static bool TryWrite(HttpContext context, Problem problem)
+    /// <inheritdoc/>
+    public bool TryWrite(HttpContext context, Problem problem)
     {
         if (context.Request.ContentType?.StartsWith(GrpcMediaType, StringComparison.OrdinalIgnoreCase) == true)
         {
@@ -42,19 +39,16 @@ internal static class EtcdRefusal
         return isJson;
     }
 
-    /// <summary>What the audit log says about a call that was refused; null if it was not, or belongs to another API.</summary>
-    public static string? OutcomeOf(HttpContext context)
+    /// <inheritdoc/>
+    public string? OutcomeOf(HttpContext context)
     {
         if (context.Items.TryGetValue(JsonError, out object? error))
         {
             return OutcomeOf((Status)error!);
         }
 
-        // Once the answer has begun, the status follows it.
-        IHeaderDictionary headers = context.Response.Headers;
-        IHeaderDictionary? fields = headers.GrpcStatus.Count > 0 ? headers : context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers;
-        return fields is not null && int.TryParse(fields.GrpcStatus, CultureInfo.InvariantCulture, out int code) && code != 0
-            ? OutcomeOf(new Status((StatusCode)code, Uri.UnescapeDataString(fields.GrpcMessage.ToString()))) : null;
+        return RequestTelemetry.GrpcStatusOf(context, out StatusCode code) is { } fields && code != StatusCode.OK
+            ? OutcomeOf(new Status(code, Uri.UnescapeDataString(fields.GrpcMessage.ToString()))) : null;
     }
 
     /// <summary>Writes an error of the JSON API.</summary>

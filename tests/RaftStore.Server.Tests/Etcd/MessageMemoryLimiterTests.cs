@@ -11,7 +11,7 @@ using RaftStore.Server.Tests.Support;
 namespace RaftStore.Server.Tests.Etcd;
 
 /// <summary>Slow clients of etcd's API share a limited amount of memory.</summary>
-public sealed class CallMemoryTests
+public sealed class MessageMemoryLimiterTests
 {
     private const int Limit = 100_000;
 
@@ -19,7 +19,7 @@ public sealed class CallMemoryTests
     [Fact]
     public async Task Responses_BeyondTheLimit_AreRefusedUntilOthersAreRead()
     {
-        CallMemory memory = new(new MemoryBudget(16 * 3 * Limit));
+        MessageMemoryLimiter memory = new(new MemoryBudget(16 * 3 * Limit));
         PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[70_000] } };
         object[] responses =
             [Answer(70_000), put, new LeaseTimeToLiveResponse { Keys = [new byte[70_000]] }, new TxnResponse { Responses = [new() { ResponsePut = put }] }];
@@ -36,20 +36,20 @@ public sealed class CallMemoryTests
     [Fact]
     public async Task Requests_ThatNeverArriveWhole_LeaveRoomForOthers()
     {
-        CallMemory memory = new(new MemoryBudget(8 * Limit));
+        MessageMemoryLimiter memory = new(new MemoryBudget(8 * Limit));
         Request slow = new(new byte[90_000]);
-        memory.Watch(slow.Context);
+        memory.LimitRequest(slow.Context);
         await slow.Context.Request.BodyReader.ReadAsync();
 
         Request small = new(new byte[20_000]);
-        memory.Watch(small.Context);
+        memory.LimitRequest(small.Context);
         await small.Context.Request.BodyReader.ReadAsync();
         Request other = new(new byte[30_000]);
-        memory.Watch(other.Context);
+        memory.LimitRequest(other.Context);
         await Assert.ThrowsAsync<RpcException>(async () => await other.Context.Request.BodyReader.ReadAsync());
         slow.End();
         Request later = new(new byte[30_000]);
-        memory.Watch(later.Context);
+        memory.LimitRequest(later.Context);
         Assert.Equal(30_000, (await later.Context.Request.BodyReader.ReadAsync()).Buffer.Length);
     }
 

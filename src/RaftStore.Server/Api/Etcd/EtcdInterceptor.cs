@@ -6,10 +6,10 @@ using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Ends calls that must not go on: of clients that want to be told if there is no leader, and streams when the node shuts down.</summary>
-internal sealed class CallGuard(NodeService host, ServerSettings settings)
+/// <summary>The checks that etcd has in its gRPC interceptors: for learners, and for clients that require a leader. It also ends streams at shutdown.</summary>
+internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
 {
-    /// <summary>Clients set this metadata to <c>true</c> if they want to know that there is no leader.</summary>
+    /// <summary>Clients set this metadata to <c>true</c> to get an error while there is no leader.</summary>
     private const string LeaderHeader = "hasleader";
 
     /// <summary>A stream ends after this many election timeouts without a leader.</summary>
@@ -18,17 +18,11 @@ internal sealed class CallGuard(NodeService host, ServerSettings settings)
     private readonly Lock _gate = new();
     private Task _leaderLost = Task.CompletedTask;
 
-    /// <summary>Cancelled when the node shuts down.</summary>
-    public CancellationToken Stopping => host.Stopping;
-
-    /// <summary>The memory that all calls share.</summary>
-    public CallMemory Memory { get; } = new(host.Budget);
-
-    /// <summary>Checks a call when it begins. As in etcd, a member that is to stay a learner sends its clients elsewhere.</summary>
+    /// <summary>Checks a call when it begins. As in etcd, a permanent learner rejects everything but status calls and serializable reads.</summary>
     public void Check(HttpContext context, object request)
     {
-        if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && host.Members is { } members && members.IsLearner(host.Id)
-            && members.Find(host.Id) is { AutoPromote: false })
+        if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)
+            && members.Find(node.Id) is { AutoPromote: false })
         {
             throw EtcdErrors.IsLearner();
         }
@@ -38,20 +32,20 @@ internal sealed class CallGuard(NodeService host, ServerSettings settings)
 
     /// <summary>Runs a stream.</summary>
     /// <param name="call">The call.</param>
-    /// <param name="answer">Serves it, until it is cancelled.</param>
-    public async Task RunAsync(HttpContext context, EtcdCall call, Func<EtcdCall, Task> answer)
+    /// <param name="handler">Serves it, until it is cancelled.</param>
+    public async Task RunStreamAsync(HttpContext context, EtcdCall call, Func<EtcdCall, Task> handler)
     {
         CheckLeader(context);
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, host.Stopping);
-        Task answering = answer(call with { Cancelled = end.Token });
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, node.Stopping);
+        Task responding = handler(call with { Cancelled = end.Token });
         Task lost = WantsLeader(context) ? WhenLeaderIsLostAsync().WaitAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
-        Task first = await Task.WhenAny(answering, lost);
+        Task first = await Task.WhenAny(responding, lost);
         await end.CancelAsync();
-        if (first == answering && !host.Stopping.IsCancellationRequested)
+        if (first == responding && !node.Stopping.IsCancellationRequested)
         {
             try
             {
-                await answering;
+                await responding;
             }
             catch (AccessDeniedException denied)
             {
@@ -65,8 +59,8 @@ internal sealed class CallGuard(NodeService host, ServerSettings settings)
             return;
         }
 
-        await answering.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        throw host.Stopping.IsCancellationRequested ? EtcdErrors.Stopped()
+        await responding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped()
             : call.Cancelled.IsCancellationRequested ? new OperationCanceledException() : EtcdErrors.NoLeader();
     }
 
@@ -74,7 +68,7 @@ internal sealed class CallGuard(NodeService host, ServerSettings settings)
 
     private void CheckLeader(HttpContext context)
     {
-        if (WantsLeader(context) && host.Status.Leader.IsNone)
+        if (WantsLeader(context) && node.Status.Leader.IsNone)
         {
             throw EtcdErrors.NoLeader();
         }
@@ -85,7 +79,7 @@ internal sealed class CallGuard(NodeService host, ServerSettings settings)
     {
         lock (_gate)
         {
-            return _leaderLost = _leaderLost.IsCompleted ? WatchLeaderAsync(host.Stopping) : _leaderLost;
+            return _leaderLost = _leaderLost.IsCompleted ? WatchLeaderAsync(node.Stopping) : _leaderLost;
         }
     }
 
@@ -95,7 +89,7 @@ internal sealed class CallGuard(NodeService host, ServerSettings settings)
         for (int without = 0; without < 2 * MaxTimeouts && !end.IsCancellationRequested;)
         {
             await Task.Delay(intervalMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            without = host.Status.Leader.IsNone ? without + 1 : 0;
+            without = node.Status.Leader.IsNone ? without + 1 : 0;
         }
     }
 }

@@ -1,0 +1,155 @@
+using Grpc.AspNetCore.Server.Model;
+using Grpc.Core;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>Maps each method of etcd's API as a gRPC endpoint and as endpoints of the JSON gateway, with one handler and one policy.</summary>
+internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors)
+    : IServiceMethodProvider<EtcdMethodMapper>
+{
+    private static readonly string[] GatewayPrefixes = ["/v3", "/v3beta"];
+
+    /// <summary>A short response goes out together with the trailers.</summary>
+    private static readonly WriteOptions WithoutFlush = new(WriteFlags.BufferHint);
+
+    private readonly List<EtcdMethod> _methods = [];
+
+    /// <summary>Adds a method with one request and one response.</summary>
+    /// <param name="jsonPaths">Its paths in the JSON gateway, after the version.</param>
+    /// <remarks>On the wire, a stream of one message is the same as a unary response. But it lets the handler wait until the client has read it.</remarks>
+    public EtcdMethod Unary<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
+        where TRequest : class, new()
+        where TResponse : class, new() => Add(permission, new EtcdMethod(
+            method, jsonPaths, (context, request) => gateway.CallAsync(context, request, handler),
+            (grpc, metadata) => grpc.AddServerStreamingMethod(
+                method, metadata, (_, request, responses, context) => CallAsync(handler, request, responses, context))));
+
+    /// <summary>Adds a method with one request and many responses.</summary>
+    public EtcdMethod ServerStream<TRequest, TResponse>(Method<TRequest, TResponse> method, RequiredPermission permission,
+        Func<EtcdCall, TRequest, IServerStreamWriter<TResponse>, Task> handler, params string[] jsonPaths)
+        where TRequest : class, new()
+        where TResponse : class => Add(permission, new EtcdMethod(
+            method, jsonPaths,
+            (context, request) => gateway.StreamAsync<TRequest, TResponse>(
+                context, request, (call, requests, responses) => handler(call, requests[0], responses)),
+            (grpc, metadata) => grpc.AddServerStreamingMethod(
+                method, metadata, (_, request, responses, context) => StreamAsync(context, call => handler(call, request, responses)))));
+
+    /// <summary>Adds a method with many requests and many responses.</summary>
+    public EtcdMethod DuplexStream<TRequest, TResponse>(Method<TRequest, TResponse> method, RequiredPermission permission,
+        Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> handler, params string[] jsonPaths)
+        where TRequest : class, new()
+        where TResponse : class => Add(permission, new EtcdMethod(
+            method, jsonPaths,
+            (context, request) => gateway.StreamAsync<TRequest, TResponse>(
+                context, request, (call, requests, responses) => handler(call, new ListReader<TRequest>(requests), responses)),
+            (grpc, metadata) => grpc.AddDuplexStreamingMethod(
+                method, metadata, (_, requests, responses, context) => StreamAsync(context, call => handler(call, requests, responses)))));
+
+    /// <summary>Maps the methods that have been added.</summary>
+    public void MapAll(IEndpointRouteBuilder routes)
+    {
+        foreach (EtcdMethod method in _methods)
+        {
+            foreach (string path in GatewayPrefixes.SelectMany(prefix => method.JsonPaths.Select(path => prefix + path)))
+            {
+                routes.MapPost(path, method.HandleJson).WithMetricName("etcd").WithBodyLimit(gateway.BodyLimit).WithMetadata(method).Add(method.ApplyTo);
+            }
+        }
+
+        routes.MapGrpcService<EtcdMethodMapper>().Add(endpoint =>
+        {
+            endpoint.Metadata.OfType<EtcdMethod>().Single().ApplyTo(endpoint);
+            RequestDelegate grpc = endpoint.RequestDelegate!;
+            endpoint.RequestDelegate = context =>
+            {
+                ApiRequest request = ApiRequest.Of(context);
+                if (request.Permission != RequiredPermission.None)
+                {
+                    context.Features.Get<FrameBudget>()?.NoteGrpcCall();
+                }
+
+                memory.LimitRequest(context, request.IsPublic);
+                return grpc(context);
+            };
+        });
+    }
+
+    /// <inheritdoc/>
+    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<EtcdMethodMapper> context)
+    {
+        foreach (EtcdMethod method in _methods)
+        {
+            EndpointPolicy policy = new() { MetricName = method.Method.FullName.TrimStart('/'), IsGrpc = true, RunsInline = true };
+            method.AddToGrpc(context, [method, policy, new HttpMethodMetadata([HttpMethods.Post])]);
+        }
+    }
+
+    /// <summary>gRPC calls ignore the idempotency and fence headers of the HTTP API.</summary>
+    private static EtcdCall CallOf(HttpContext context, CancellationToken cancelled) =>
+        new(ApiRequest.Of(context).Call with { Guard = null }, cancelled) { Http = context };
+
+    private EtcdMethod Add(RequiredPermission permission, EtcdMethod method)
+    {
+        _methods.Add(method);
+        return method.RequirePermission(permission)
+            .WithPolicy(policy => policy with { IsEtcd = true, ErrorFormat = errors, IsLongRunning = method.Method.Type != MethodType.Unary });
+    }
+
+    private async Task CallAsync<TRequest, TResponse>(
+        Func<EtcdCall, TRequest, Task<TResponse>> handler, TRequest request, IServerStreamWriter<TResponse> responses, ServerCallContext context)
+        where TRequest : class
+        where TResponse : class, new()
+    {
+        HttpContext http = context.GetHttpContext();
+        interceptor.Check(http, request);
+        try
+        {
+            TResponse response = await handler(CallOf(http, context.CancellationToken), request);
+            responses.WriteOptions = WithoutFlush;
+            await (await memory.HoldAsync(http, response, isJson: false) ? LongResponse.SendAsync(http, response) : responses.WriteAsync(response));
+        }
+        catch (AccessDeniedException denied)
+        {
+            throw EtcdErrors.Of(denied);
+        }
+        catch (RevisionCompactedException compacted)
+        {
+            throw EtcdErrors.Of(Outcomes.Of(compacted));
+        }
+    }
+
+    private Task StreamAsync(ServerCallContext context, Func<EtcdCall, Task> handler) =>
+        interceptor.RunStreamAsync(context.GetHttpContext(), CallOf(context.GetHttpContext(), context.CancellationToken), handler);
+
+    /// <summary>Presents the messages of a JSON request as a stream.</summary>
+    private sealed class ListReader<T>(List<T> messages) : IAsyncStreamReader<T>
+    {
+        private int _index = -1;
+
+        public T Current => messages[_index];
+
+        public Task<bool> MoveNext(CancellationToken cancellationToken) => Task.FromResult(++_index < messages.Count);
+    }
+}
+
+/// <summary>A method of etcd's API. A convention that is added to it applies to all its endpoints, which also have it as metadata.</summary>
+internal sealed record EtcdMethod(
+    IMethod Method, string[] JsonPaths, ApiHandler HandleJson, Action<ServiceMethodProviderContext<EtcdMethodMapper>, IList<object>> AddToGrpc)
+    : IEndpointConventionBuilder
+{
+    private readonly List<Action<EndpointBuilder>> _conventions = [];
+
+    /// <inheritdoc/>
+    public void Add(Action<EndpointBuilder> convention) => _conventions.Add(convention);
+
+    /// <summary>Applies the conventions to one endpoint.</summary>
+    public void ApplyTo(EndpointBuilder endpoint) => _conventions.ForEach(convention => convention(endpoint));
+}

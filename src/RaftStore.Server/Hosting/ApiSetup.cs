@@ -1,0 +1,46 @@
+using System.Diagnostics.Metrics;
+using RaftStore.Cluster.Settings;
+using RaftStore.Node;
+using RaftStore.Server.Api.Etcd;
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
+using RaftStore.Server.Telemetry;
+using RaftStore.Services.Status;
+
+namespace RaftStore.Server.Hosting;
+
+/// <summary>Sets up the request pipeline and the endpoints of both APIs.</summary>
+internal static class ApiSetup
+{
+    /// <summary>Registers what the middleware and the endpoints need besides the node's services.</summary>
+    public static void AddApi(this IServiceCollection services)
+    {
+        // A meter from the factory belongs to this server, so that several servers in one process keep their metrics apart.
+        services.AddMetrics().AddSingleton(provider => provider.GetRequiredService<IMeterFactory>().Create(RequestTelemetry.SourceName, ServerVersion.Text))
+            .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
+            .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeLatencyMetrics>();
+        services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>();
+        EtcdEndpoints.AddServices(services);
+    }
+
+    /// <summary>Adds the middleware that every request passes, in this order, and maps the endpoints.</summary>
+    public static void UseApi(this WebApplication app)
+    {
+        app.UseRouting();
+        app.UseMiddleware<ExactRoutingMiddleware>();
+        app.UseMiddleware<RequestScopeMiddleware>();
+        app.UseMiddleware<RequestValidationMiddleware>();
+        app.UseMiddleware<NodeStateMiddleware>();
+        app.UseMiddleware<AccessControlMiddleware>();
+        app.UseMiddleware<LongRunningMiddleware>();
+        app.UseMiddleware<LeaderRedirectMiddleware>();
+        app.UseMiddleware<WriteGuardMiddleware>();
+
+        app.Services.GetRequiredService<ServerMetrics>().Declare();
+        app.MapHttpApi();
+        if (app.Services.GetRequiredService<ServerSettings>().ServesEtcd)
+        {
+            app.Create<EtcdEndpoints>().Map(app);
+        }
+    }
+}

@@ -1,0 +1,98 @@
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Kv.Auth;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Limits;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Authenticates the caller, applies their rate limit, checks the endpoint's permission, and opens the request's entry in the audit log.</summary>
+/// <param name="log">Null without <c>--audit-log</c>.</param>
+internal sealed class AccessControlMiddleware(
+    RequestDelegate next, RequestAuthenticator authenticator, Permissions permissions, ClientLimits limits, UnauthenticatedStreamLimiter streams,
+    AuditLog? log = null) : CheckMiddleware(next)
+{
+    /// <inheritdoc/>
+    protected override async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
+    {
+        (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, request);
+        if (!caller.IsKnown)
+        {
+            streams.Count(context);
+        }
+
+        Problem? rateLimited = IsRateLimited(request, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
+        problem = rateLimited ?? problem ?? permissions.Check(new ServiceCall(caller, request.Permission));
+        if (request.Route.DefersAuthentication && problem?.Type == ProblemType.Unauthenticated)
+        {
+            (caller, problem) = (caller with { Refusal = problem }, null);
+        }
+
+        request.Caller = caller;
+        if (log is null || request.Route.IsUnmetered)
+        {
+            return problem;
+        }
+
+        if (log.MustRefuse)
+        {
+            problem ??= new Problem(ProblemType.Overloaded, "The audit log cannot be written, and --audit-log-full refuse forbids requests without it.");
+        }
+
+        request.Audit = new AuditEntry(log, ActionOf(context, request), caller.Name, caller.From?.ToString())
+        {
+            IsOfToken = permissions.Rules?.Find(caller.Account) is { IsToken: true },
+            MayBeFlood = rateLimited is not null || (!caller.IsKnown && permissions.Rules is { IsEnabled: true }),
+        };
+        request.Audit.NoteAbout(caller.Claimed);
+        if (caller.Refusal is { } refusal)
+        {
+            request.Audit.Write(refusal.Type.Name);
+        }
+
+        return problem;
+    }
+
+    /// <summary>The method and the path, without a key: the entry has its own field for keys.</summary>
+    private static string ActionOf(HttpContext context, ApiRequest request) => request.Permission == RequiredPermission.Keys
+        ? $"{context.Request.Method} {((RouteEndpoint)context.GetEndpoint()!).RoutePattern.RawText!.Split("/{")[0]}"
+        : $"{context.Request.Method} {request.Target.Path}";
+
+    private static ClientId ClientOf(HttpContext context, Caller caller)
+    {
+        ClientId client = ClientId.Of(caller);
+        if (context.Features.Get<ClientOutput>()?.Meter is { } meter)
+        {
+            meter.Client = client;
+        }
+
+        return client;
+    }
+
+    /// <summary>An operator with the endpoint's admin permission is exempt, so that an overloaded cluster can still be managed.</summary>
+    private bool IsRateLimited(ApiRequest request, in Caller caller)
+    {
+        RequiredPermission exempt = (caller.IsKnown ? request.Route.RateLimitExemption : null)
+            ?? (request.Permission & (RequiredPermission)AdminPermissions.All);
+        return !request.Route.IsUnmetered && (exempt == RequiredPermission.None || permissions.Check(new ServiceCall(caller, exempt)) is not null);
+    }
+}
+
+/// <summary>Closes the connection of an unauthenticated client that floods it with HTTP/2 streams. Rejecting the streams would not free their
+/// memory.</summary>
+internal sealed class UnauthenticatedStreamLimiter(Permissions permissions, ClientLimits limits)
+{
+    /// <summary>Counts a request without a known caller. It has no effect while authentication is off.</summary>
+    public void Count(HttpContext context)
+    {
+        if (HttpProtocol.IsHttp2(context.Request.Protocol) && permissions.Rules is { IsEnabled: true }
+            && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
+            && !limits.TakeUnauthenticatedStream(ClientId.OfAddress(context.Connection.RemoteIpAddress)))
+        {
+            context.Features.Get<IConnectionLifetimeFeature>()?.Abort();
+        }
+    }
+}

@@ -1,0 +1,47 @@
+using System.Diagnostics.CodeAnalysis;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Handles a request that has passed all middleware. Requests run in parallel, so a handler must be thread-safe.</summary>
+/// <returns>The error to respond with, or null if the handler has written the response.</returns>
+internal delegate ValueTask<Problem?> ApiHandler(HttpContext context, ApiRequest request);
+
+/// <summary>Maps an <see cref="ApiHandler"/> as an endpoint.</summary>
+internal static class ApiHandlerExtensions
+{
+    /// <summary>Maps GET.</summary>
+    public static IEndpointConventionBuilder MapGet(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
+        Map(routes, pattern, [HttpMethods.Get], handler);
+
+    /// <summary>Maps GET and HEAD.</summary>
+    public static IEndpointConventionBuilder MapGetAndHead(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
+        Map(routes, pattern, [HttpMethods.Get, HttpMethods.Head], handler);
+
+    /// <summary>Maps POST.</summary>
+    public static IEndpointConventionBuilder MapPost(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
+        Map(routes, pattern, [HttpMethods.Post], handler);
+
+    /// <summary>Maps PUT.</summary>
+    public static IEndpointConventionBuilder MapPut(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
+        Map(routes, pattern, [HttpMethods.Put], handler);
+
+    /// <summary>Maps PATCH.</summary>
+    public static IEndpointConventionBuilder MapPatch(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
+        Map(routes, pattern, [HttpMethods.Patch], handler);
+
+    /// <summary>Maps DELETE.</summary>
+    public static IEndpointConventionBuilder MapDelete(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
+        Map(routes, pattern, [HttpMethods.Delete], handler);
+
+    /// <summary>Creates a class of handlers. Its constructor gets its arguments from dependency injection.</summary>
+    public static T Create<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(this IEndpointRouteBuilder routes) =>
+        ActivatorUtilities.CreateInstance<T>(routes.ServiceProvider);
+
+    private static IEndpointConventionBuilder Map(IEndpointRouteBuilder routes, string pattern, string[] methods, ApiHandler handler) =>
+        routes.MapMethods(pattern, methods, async context =>
+        {
+            ApiRequest request = ApiRequest.Of(context);
+            request.Problem = await handler(context, request);
+        });
+}

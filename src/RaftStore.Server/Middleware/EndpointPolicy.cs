@@ -1,0 +1,116 @@
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>The state that the node must be in to serve an endpoint. Each value includes the ones before it.</summary>
+internal enum RequiredNodeState
+{
+    /// <summary>Any state.</summary>
+    None,
+
+    /// <summary>The node is a member of a cluster.</summary>
+    Bootstrapped,
+
+    /// <summary>The node is not shutting down.</summary>
+    Running,
+
+    /// <summary>The node has loaded its state machine, and is not quarantined.</summary>
+    Serving,
+}
+
+/// <summary>Writes errors for an API that does not use <c>application/problem+json</c>.</summary>
+internal interface IErrorFormat
+{
+    /// <summary>Writes an error response.</summary>
+    /// <returns>False if the client does not speak this format. It then gets <c>application/problem+json</c>.</returns>
+    bool TryWrite(HttpContext context, Problem problem);
+
+    /// <summary>The audit log's outcome for an error that a handler wrote in this format; null if it wrote none.</summary>
+    string? OutcomeOf(HttpContext context);
+}
+
+/// <summary>The endpoint metadata that the middleware reads. <see cref="EndpointConventions"/> sets it. It is one object, so a request needs one
+/// lookup.</summary>
+internal sealed record EndpointPolicy
+{
+    /// <summary>What the caller must be allowed to do. The server does not start if an endpoint has none.</summary>
+    public RequiredPermission? Permission { get; init; }
+
+    /// <summary>In any other state, the response is 503.</summary>
+    public RequiredNodeState NodeState { get; init; } = RequiredNodeState.Serving;
+
+    /// <summary>The value of the label <c>route</c> in metrics, or of <c>method</c> for gRPC. Endpoints may share one.</summary>
+    public string MetricName { get; init; } = "other";
+
+    /// <summary>Checks the length of a request body.</summary>
+    public BodyLimit BodyLimit { get; init; } = BodyLimits.SmallJson;
+
+    /// <summary>Null for <c>application/problem+json</c>.</summary>
+    public IErrorFormat? ErrorFormat { get; init; }
+
+    /// <summary>True if requests are neither rate-limited nor audited. Such an endpoint must be cheap and return no stored data.</summary>
+    public bool IsUnmetered { get; init; }
+
+    /// <summary>Authenticated callers with this permission are exempt from the rate limit. Null for the endpoint's own admin permission, if any.</summary>
+    public RequiredPermission? RateLimitExemption { get; init; }
+
+    /// <summary>True if <see cref="HostFilter"/> does not apply.</summary>
+    public bool AllowsAnyHost { get; init; }
+
+    /// <summary>True if <c>--metrics-listen</c> also serves the endpoint. No permission is required there.</summary>
+    public bool IsOnMetricsPort { get; init; }
+
+    /// <summary>True if unauthenticated requests reach the handler, which must reject them itself (<see cref="Caller.Refusal"/>).</summary>
+    public bool DefersAuthentication { get; init; }
+
+    /// <summary>True if the handler is so quick that it may run on the socket's I/O thread.</summary>
+    public bool RunsInline { get; init; }
+
+    /// <summary>True if a request may wait for other requests, as watches and locks do.</summary>
+    public bool IsLongRunning { get; init; }
+
+    /// <summary>True for etcd's API. Its clients do not retry a rejected write, so a request waits for a node that is starting, and is served by one that
+    /// is stopping. Each request also extends its login.</summary>
+    public bool IsEtcd { get; init; }
+
+    /// <summary>True for a gRPC method.</summary>
+    public bool IsGrpc { get; init; }
+}
+
+/// <summary>Sets the <see cref="EndpointPolicy"/> of an endpoint or a group. An endpoint's own settings override those of its group.</summary>
+internal static class EndpointConventions
+{
+    /// <summary>Sets <see cref="EndpointPolicy.Permission"/>.</summary>
+    public static T RequirePermission<T>(this T endpoint, RequiredPermission permission)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { Permission = permission });
+
+    /// <summary>Sets <see cref="EndpointPolicy.NodeState"/>.</summary>
+    public static T RequireNodeState<T>(this T endpoint, RequiredNodeState state)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { NodeState = state });
+
+    /// <summary>Sets <see cref="EndpointPolicy.MetricName"/>.</summary>
+    public static T WithMetricName<T>(this T endpoint, string name)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { MetricName = name });
+
+    /// <summary>Sets <see cref="EndpointPolicy.BodyLimit"/>.</summary>
+    public static T WithBodyLimit<T>(this T endpoint, BodyLimit limit)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { BodyLimit = limit });
+
+    /// <summary>Sets <see cref="EndpointPolicy.IsLongRunning"/>.</summary>
+    public static T AsLongRunning<T>(this T endpoint)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { IsLongRunning = true });
+
+    /// <summary>Marks a health check or similar endpoint. Monitors may call it by any host name, at any rate and in any node state.</summary>
+    public static T AsProbe<T>(this T endpoint, bool isOnMetricsPort = true)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(
+            policy => policy with { NodeState = RequiredNodeState.None, IsUnmetered = true, AllowsAnyHost = true, IsOnMetricsPort = isOnMetricsPort });
+
+    /// <summary>Changes any part of the policy.</summary>
+    public static T WithPolicy<T>(this T endpoint, Func<EndpointPolicy, EndpointPolicy> change)
+        where T : IEndpointConventionBuilder
+    {
+        endpoint.Add(builder => builder.Metadata.Add(change(builder.Metadata.OfType<EndpointPolicy>().LastOrDefault() ?? new EndpointPolicy())));
+        return endpoint;
+    }
+}

@@ -1,0 +1,70 @@
+using RaftStore.Raft;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Redirects a request with <c>redirect=true</c> to the leader. This applies to every endpoint that any node can serve for the whole
+/// cluster.</summary>
+internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService node, CommonHeaders common)
+{
+    /// <summary>The query parameter. No endpoint has a parameter of its own with this name.</summary>
+    public const string Parameter = "redirect";
+
+    /// <summary>Redirects the request, or passes it on if this node leads or does not know the leader's address.</summary>
+    public Task InvokeAsync(HttpContext context)
+    {
+        ApiRequest request = ApiRequest.Of(context);
+        request.Problem = Parse(request, out bool wantsLeader);
+        if (request.Problem is not null)
+        {
+            return Task.CompletedTask;
+        }
+
+        if (!wantsLeader || OtherLeaderAddress() is not { } address)
+        {
+            return next(context);
+        }
+
+        // 307 makes the client repeat the method and the body.
+        HttpResponse response = context.Response;
+        common.Apply(response);
+        response.StatusCode = StatusCodes.Status307TemporaryRedirect;
+        response.Headers.Location = address + request.Target.PathAndQuery;
+        WholeBody.Write(response, MediaTypes.Json, !ProblemWriter.IsWrite(context.Request.Method) ? "{}"u8
+            : WriteGuardMiddleware.IsIdempotent(context.Request) ? "{\"outcome\":\"unknown\"}"u8 : "{\"outcome\":\"not-applied\"}"u8);
+        return Task.CompletedTask;
+    }
+
+    private static Problem? Parse(ApiRequest request, out bool wantsLeader)
+    {
+        wantsLeader = false;
+        QueryReader query = new(request.Target.Query);
+        if (!query.Seek(Parameter))
+        {
+            return null;
+        }
+
+        if (request.Route.NodeState < RequiredNodeState.Running)
+        {
+            return QueryReader.Unknown(Parameter);
+        }
+
+        if (query.HasValue && query.Value is not ("true" or "false"))
+        {
+            return new Problem(ProblemType.InvalidParameter, $"'{Parameter}' must be true or false.");
+        }
+
+        wantsLeader = query.Value is not "false";
+        query = new QueryReader(request.Target.Query);
+        return wantsLeader && query.Seek("consistency") && query.Value is "stale"
+            ? new Problem(ProblemType.InvalidParameter, $"'{Parameter}' contradicts consistency=stale, which reads from the node that was asked.")
+            : null;
+    }
+
+    private string? OtherLeaderAddress()
+    {
+        NodeId leader = node.Status.Leader;
+        return !leader.IsNone && leader != node.Id && node.Members?.Find(leader)?.ClientAddress is { Length: > 0 } address ? address : null;
+    }
+}

@@ -1,0 +1,29 @@
+using RaftStore.Server.Connections;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Applies an HTTP/2 connection's limit of <see cref="LongRunningRequests"/>.</summary>
+internal sealed class LongRunningMiddleware(RequestDelegate next)
+{
+    /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
+    public Task InvokeAsync(HttpContext context) => ApiRequest.Of(context).Route.IsLongRunning && context.Features.Get<LongRunningRequests>() is { } requests
+        ? CountAsync(context, requests) : next(context);
+
+    private async Task CountAsync(HttpContext context, LongRunningRequests requests)
+    {
+        try
+        {
+            if (requests.Enter() is { } overloaded)
+            {
+                ApiRequest.Of(context).Problem = overloaded;
+                return;
+            }
+
+            await next(context);
+        }
+        finally
+        {
+            requests.Leave();
+        }
+    }
+}

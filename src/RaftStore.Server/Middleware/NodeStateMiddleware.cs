@@ -1,0 +1,47 @@
+using RaftStore.Cluster.Settings;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Responds with 503 unless the node is in the endpoint's <see cref="RequiredNodeState"/>.</summary>
+internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node, ServerSettings settings) : CheckMiddleware(next)
+{
+    private const int PollIntervalMs = 10;
+
+    /// <inheritdoc/>
+    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => Check(request.Route) is { } problem
+        ? WaitForStartAsync(request.Route, problem, context.RequestAborted) : default;
+
+    /// <summary>A request of etcd's API waits until the node has started and loaded its snapshot, for at most the request timeout.</summary>
+    private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, Problem? problem, CancellationToken cancellationToken)
+    {
+        long deadlineMs = node.Clock.NowMs + settings.RequestTimeoutMs;
+        while (policy is { IsEtcd: true, NodeState: RequiredNodeState.Serving }
+            && (problem?.Type == ProblemType.Forming || problem?.Type == ProblemType.NotCaughtUp)
+            && !node.Stopping.IsCancellationRequested && node.Clock.NowMs < deadlineMs)
+        {
+            await Task.Delay(PollIntervalMs, cancellationToken);
+            problem = Check(policy);
+        }
+
+        return problem;
+    }
+
+    private Problem? Check(EndpointPolicy policy)
+    {
+        if (policy.NodeState == RequiredNodeState.None)
+        {
+            return null;
+        }
+
+        bool isStopping = policy.NodeState >= RequiredNodeState.Running && node.Stopping.IsCancellationRequested;
+        return (node.StatusOrNull, policy.NodeState) switch
+        {
+            (null, _) => isStopping ? Outcomes.ShuttingDown() : new Problem(ProblemType.Forming, node.PhaseDetail),
+            ({ Divergence: not null }, RequiredNodeState.Serving) => Outcomes.Diverged(),
+            ({ Loading: not null }, RequiredNodeState.Serving) => Outcomes.Loading(),
+            _ => isStopping && !policy.IsEtcd ? Outcomes.ShuttingDown() : null,
+        };
+    }
+}

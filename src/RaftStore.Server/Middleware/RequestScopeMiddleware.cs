@@ -1,0 +1,119 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using RaftStore.Cluster.Limits;
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Surrounds each request: writes its error, and records it in the metrics, the trace and the audit log.</summary>
+/// <remarks>These are one middleware because each middleware that awaits costs an allocation per request.</remarks>
+internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, ILoggerFactory loggers)
+{
+    private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
+    private readonly LogThrottle _logThrottle = new(intervalMs: 1000);
+
+    /// <summary>Runs the rest of the pipeline.</summary>
+    public async Task InvokeAsync(HttpContext context)
+    {
+        long started = Stopwatch.GetTimestamp();
+        ApiRequest request = ApiRequest.Of(context);
+        using ConnectionLimiter.Usage usage = new(context);
+        using Activity? activity = telemetry.Begin(context, request);
+        try
+        {
+            if (!request.Route.RunsInline)
+            {
+                // A request starts on an I/O thread that serves many sockets. Move it to the thread pool.
+                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            }
+
+            await next(context);
+            if (request.Problem is null && context.Response.HasStarted && !request.Route.IsGrpc)
+            {
+                // Kestrel does not send what a handler wrote after its last flush.
+                await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
+            }
+        }
+        catch (Exception exception) when (exception is ConnectionResetException or OperationCanceledException or SocketException)
+        {
+            // The client has disconnected.
+            context.Abort();
+        }
+        catch (Exception exception)
+        {
+            request.Problem = ToProblem(context, exception);
+        }
+
+        try
+        {
+            if (request.Problem is { } problem)
+            {
+                WriteError(context, request.Route.ErrorFormat, problem);
+            }
+        }
+        finally
+        {
+            request.Audit?.End(OutcomeOf(context, request));
+            telemetry.End(context, request, Stopwatch.GetElapsedTime(started), activity);
+        }
+    }
+
+    private static string OutcomeOf(HttpContext context, ApiRequest request) => request.Problem?.Type.Name ?? request.Route.ErrorFormat?.OutcomeOf(context)
+        ?? (context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status ? status.ToString(CultureInfo.InvariantCulture) : "ok");
+
+    private Problem ToProblem(HttpContext context, Exception exception)
+    {
+        switch (exception)
+        {
+            case AccessDeniedException denied:
+                return Permissions.Refuse(denied.IsAuthenticated);
+            case RevisionCompactedException compacted:
+                return Outcomes.Of(compacted);
+            case BadHttpRequestException { StatusCode: StatusCodes.Status408RequestTimeout }:
+                return new Problem(ProblemType.RequestTimeout, exception.Message);
+            case BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }:
+                return new Problem(ProblemType.ValueTooLarge, exception.Message);
+            case BadHttpRequestException:
+                return new Problem(ProblemType.InvalidRequest, exception.Message);
+            default:
+                if (_logThrottle.TryPass(Environment.TickCount64, out _))
+                {
+                    ClientLog.RequestFailed(_log, context.Request.Method, node.StatusOrNull?.Term ?? 0, node.StatusOrNull?.AppliedIndex ?? 0, exception);
+                }
+
+                return new Problem(ProblemType.Internal, "Unexpected error. This node's log has the details.");
+        }
+    }
+
+    /// <summary>Writes the error, or aborts a response that has already begun.</summary>
+    private void WriteError(HttpContext context, IErrorFormat? format, Problem problem)
+    {
+        HttpResponse response = context.Response;
+        if (response.HasStarted || response.BodyWriter is { CanGetUnflushedBytes: true, UnflushedBytes: > 0 })
+        {
+            context.Abort();
+            return;
+        }
+
+        if (format?.TryWrite(context, problem) == true)
+        {
+            return;
+        }
+
+        common.Apply(response, problem.StoreRevision ?? node.View?.Revision ?? 0);
+        if (problem.Type == ProblemType.ShuttingDown)
+        {
+            // The next request on this connection might get no response at all.
+            response.Headers.Connection = "close";
+        }
+
+        ProblemWriter.Write(context, problem, common.LeaderName);
+    }
+}

@@ -1,0 +1,105 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using System.Globalization;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Settings;
+using RaftStore.Services.Status;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>The metrics and the trace span of each request. Without an <see cref="ActivityListener"/> it allocates nothing.</summary>
+internal sealed class RequestTelemetry
+{
+    /// <summary>The name of the server's <see cref="Meter"/> and <see cref="ActivitySource"/>.</summary>
+    public const string SourceName = "RaftStore.Server";
+
+    /// <summary>Histogram buckets from 100 µs to 10 s, in seconds.</summary>
+    public static readonly InstrumentAdvice<double> LatencyBuckets = new()
+    {
+        HistogramBucketBoundaries = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
+    };
+
+    private static readonly ActivitySource Source = new(SourceName, ServerVersion.Text);
+
+    /// <summary>HTTP status codes, each boxed once.</summary>
+    private static readonly object?[] BoxedStatus = new object?[1000];
+
+    private readonly string _nodeName;
+    private readonly Counter<long> _httpRequests;
+    private readonly Histogram<double> _httpDuration;
+    private readonly Counter<long> _grpcRequests;
+    private readonly Histogram<double> _grpcDuration;
+    private long _inFlight;
+
+    /// <summary>Declares the instruments.</summary>
+    public RequestTelemetry(Meter meter, ServerSettings settings)
+    {
+        _nodeName = settings.Name;
+        meter.CreateObservableGauge<double>(
+            "raftstore_http_requests_in_flight", () => Interlocked.Read(ref _inFlight), description: "Requests in progress, gRPC calls included.");
+        _httpRequests = meter.CreateCounter<long>("raftstore_http_requests_total", description:
+            "Completed HTTP requests, by `route`, `method` (GET, HEAD, PUT, DELETE or other) and `status`.");
+        _httpDuration = meter.CreateHistogram("raftstore_http_request_duration_seconds", "s",
+            "Time from an HTTP request's headers to the end of its response, by `route` and `method`.", advice: LatencyBuckets);
+        _grpcRequests = meter.CreateCounter<long>("raftstore_grpc_requests_total", description:
+            "Completed gRPC calls, by `method` (such as etcdserverpb.KV/Put) and status `code` (such as OK).");
+        _grpcDuration = meter.CreateHistogram("raftstore_grpc_request_duration_seconds", "s",
+            "Time from a gRPC call's headers to its end, by `method`.", advice: LatencyBuckets);
+    }
+
+    /// <summary>The headers or trailers that hold a response's gRPC status; null if it has none.</summary>
+    public static IHeaderDictionary? GrpcStatusOf(HttpContext context, out StatusCode code)
+    {
+        IHeaderDictionary headers = context.Response.Headers;
+        IHeaderDictionary? fields = headers.GrpcStatus.Count > 0 ? headers : context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers;
+        bool hasStatus = int.TryParse(fields?.GrpcStatus.ToString(), CultureInfo.InvariantCulture, out int number);
+        code = hasStatus ? (StatusCode)number : context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown;
+        return hasStatus ? fields : null;
+    }
+
+    /// <summary>Records that a request has begun. Call <see cref="End"/> for it.</summary>
+    /// <returns>Its span, or null if nobody listens. A span names the route pattern, never a key.</returns>
+    public Activity? Begin(HttpContext context, ApiRequest request)
+    {
+        Interlocked.Increment(ref _inFlight);
+        if (!Source.HasListeners())
+        {
+            return null;
+        }
+
+        // If ASP.NET Core traces the request too, its span is the parent.
+        IHeaderDictionary headers = context.Request.Headers;
+        ActivityContext parent = Activity.Current is null && ActivityContext.TryParse(headers.TraceParent, headers.TraceState, true, out ActivityContext remote)
+            ? remote : default;
+        string name = context.GetEndpoint() is RouteEndpoint endpoint
+            ? request.Route.IsGrpc ? request.Route.MetricName : $"{context.Request.Method} {endpoint.RoutePattern.RawText}"
+            : "HTTP";
+        return Source.StartActivity(name, ActivityKind.Server, parent)?.SetTag("raftstore.node", _nodeName);
+    }
+
+    /// <summary>Records that a request has ended.</summary>
+    public void End(HttpContext context, ApiRequest request, TimeSpan elapsed, Activity? activity)
+    {
+        Interlocked.Decrement(ref _inFlight);
+        if (request.Route.IsGrpc)
+        {
+            GrpcStatusOf(context, out StatusCode code);
+            KeyValuePair<string, object?> rpc = new("method", request.Route.MetricName);
+            _grpcRequests.Add(1, rpc, new("code", Enum.GetName(code)));
+            _grpcDuration.Record(elapsed.TotalSeconds, rpc);
+            activity?.SetTag("rpc.grpc.status_code", (int)code).SetStatus(
+                code is StatusCode.Unknown or StatusCode.Internal or StatusCode.Unavailable or StatusCode.DataLoss ? ActivityStatusCode.Error : default);
+            return;
+        }
+
+        // A client chooses the method, so unusual ones share a label.
+        int status = context.Response.StatusCode;
+        KeyValuePair<string, object?> route = new("route", request.Route.MetricName);
+        KeyValuePair<string, object?> method = new("method", context.Request.Method is "GET" or "HEAD" or "PUT" or "DELETE" ? context.Request.Method : "other");
+        _httpRequests.Add(1, route, method, new("status", BoxedStatus[status] ??= status));
+        _httpDuration.Record(elapsed.TotalSeconds, route, method);
+        activity?.SetTag("http.response.status_code", status)
+            .SetStatus(status >= StatusCodes.Status500InternalServerError ? ActivityStatusCode.Error : default);
+    }
+}

@@ -1,0 +1,59 @@
+using Microsoft.Extensions.Primitives;
+using RaftStore.Cluster.Settings;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Rejects requests for another host or cluster, with ambiguous framing or dot segments, or with a method that the path does not support.</summary>
+internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSettings settings, CommonHeaders common, UnauthenticatedStreamLimiter streams)
+    : CheckMiddleware(next)
+{
+    private readonly HostFilter _hosts = new(settings);
+
+    /// <inheritdoc/>
+    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
+    {
+        if (HttpProtocol.IsHttp2(context.Request.Protocol))
+        {
+            context.Features.Get<FrameBudget>()?.NoteRequest();
+        }
+        else if (settings.Tls?.Authorities is not null && ClientTls.IsDistrusted(context))
+        {
+            context.Response.Headers.Connection = "close";
+        }
+
+        Problem? problem = Validate(context, request);
+        if (problem is not null)
+        {
+            streams.Count(context);
+        }
+
+        return new(problem);
+    }
+
+    private Problem? Validate(HttpContext context, ApiRequest request)
+    {
+        if (!request.Route.AllowsAnyHost && !_hosts.Allows(context))
+        {
+            return new Problem(ProblemType.HostNotAllowed,
+                "This node does not know the name in the Host header. Add it to --allowed-hosts, or use TLS or an IP address.");
+        }
+
+        if (context.Request.Headers.TryGetValue(CommonHeaders.ClusterHeader, out StringValues wanted) && common.ClusterText is { } own && wanted != own)
+        {
+            return new Problem(ProblemType.WrongCluster,
+                $"This node belongs to cluster {own}, but the request names another one in {CommonHeaders.ClusterHeader}.");
+        }
+
+        if (RequestFraming.Check(context) is { } ambiguous)
+        {
+            return ambiguous;
+        }
+
+        return RequestTarget.HasDotSegment(request.Target.Path)
+            ? new Problem(ProblemType.InvalidKey,
+                "The path has a segment '.' or '..', which clients and proxies remove. Send such a key in ?key64=, in base64url.")
+            : request.WrongMethod;
+    }
+}

@@ -1,0 +1,79 @@
+using System.Globalization;
+using Microsoft.Extensions.Primitives;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Tables;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>Parses the headers that make a write idempotent or fence it with a lock, into <see cref="ApiRequest.Guard"/>.</summary>
+internal sealed class WriteGuardMiddleware(RequestDelegate next) : CheckMiddleware(next)
+{
+    /// <summary>The header with the idempotency key.</summary>
+    public const string KeyHeader = "Idempotency-Key";
+
+    /// <summary>The header with a lock's name and fencing token.</summary>
+    public const string FenceHeader = "RaftStore-Fence";
+
+    /// <summary>The header that acknowledges a session's results.</summary>
+    public const string AckHeader = "RaftStore-Session-Ack";
+
+    /// <summary>True if a request may have these headers: it writes to the store, not to the members or the accounts.</summary>
+    public static bool AppliesTo(string method, RequiredPermission permission) => ProblemWriter.IsWrite(method)
+        && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings)) != RequiredPermission.None;
+
+    /// <summary>True if a request has an idempotency key, so that it may be a retry.</summary>
+    public static bool IsIdempotent(HttpRequest request) => request.Headers.ContainsKey(KeyHeader);
+
+    /// <inheritdoc/>
+    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => new(Parse(context.Request, request));
+
+    private static Problem? Parse(HttpRequest http, ApiRequest request)
+    {
+        IHeaderDictionary headers = http.Headers;
+        bool hasKey = headers.TryGetValue(KeyHeader, out StringValues key);
+        bool hasFence = headers.TryGetValue(FenceHeader, out StringValues fence);
+        bool hasAck = headers.TryGetValue(AckHeader, out StringValues ack);
+        if (!hasKey && !hasFence && !hasAck)
+        {
+            return null;
+        }
+
+        if (!AppliesTo(http.Method, request.Permission))
+        {
+            string header = hasKey ? KeyHeader : hasFence ? FenceHeader : AckHeader;
+            return new Problem(ProblemType.InvalidRequest, $"The header {header} only applies to writes of the store. Leave it out.");
+        }
+
+        if (hasKey && !IdempotentCommand.IsKey(key.ToString()))
+        {
+            return new Problem(ProblemType.InvalidRequest,
+                $"{KeyHeader} must have 1 to {IdempotentCommand.MaxKeyLength} visible ASCII characters and no space.");
+        }
+
+        long acknowledged = 0;
+        if (hasAck && !(long.TryParse(ack.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out acknowledged)
+            && acknowledged < SessionKey.Parse(key.ToString())?.Sequence))
+        {
+            return new Problem(ProblemType.InvalidRequest,
+                $"{AckHeader} must be a sequence number below that of the request's {KeyHeader}, which must be SESSION.SEQUENCE, as in 42.7.");
+        }
+
+        long token = 0;
+        string? name = hasFence ? ParseFence(fence.ToString(), out token) : null;
+        request.Guard = new WriteGuard(hasKey ? key.ToString() : null, acknowledged, name, token);
+        return hasFence && name is null
+            ? new Problem(ProblemType.InvalidRequest, $"{FenceHeader} must be NAME=TOKEN: a lock's name, percent-encoded, and the token that you got with it.")
+            : null;
+    }
+
+    private static string? ParseFence(string text, out long token)
+    {
+        int equals = text.LastIndexOf('=');
+        token = 0;
+        return equals > 0 && long.TryParse(text.AsSpan(equals + 1), NumberStyles.None, CultureInfo.InvariantCulture, out token) && token > 0
+            && LockNames.TryDecode(text.AsSpan(0, equals), out string name)
+            ? name : null;
+    }
+}

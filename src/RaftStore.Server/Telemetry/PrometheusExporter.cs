@@ -1,0 +1,178 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using System.Globalization;
+using System.Text;
+using Tag = System.Collections.Generic.KeyValuePair<string, object?>;
+
+namespace RaftStore.Server.Telemetry;
+
+/// <summary>Collects the instruments of one <see cref="Meter"/>, and writes them in the Prometheus text format, version 0.0.4. Thread-safe.</summary>
+/// <remarks>OpenTelemetry's exporter for this format is in beta, adds a label to every sample, and omits counters that were never raised.</remarks>
+internal sealed class PrometheusExporter : IDisposable
+{
+    /// <summary>The media type of the format.</summary>
+    public const string MediaType = "text/plain; version=0.0.4; charset=utf-8";
+
+    private readonly MeterListener _listener = new();
+    private readonly ConcurrentQueue<Family> _families = new();
+    private readonly Lock _scrape = new();
+
+    /// <summary>Starts listening. An instrument's name is its name in Prometheus, and its tags are labels.</summary>
+    public PrometheusExporter(Meter meter)
+    {
+        _listener.InstrumentPublished = (instrument, listener) =>
+        {
+            if (instrument.Meter == meter)
+            {
+                Family family = new(instrument);
+                _families.Enqueue(family);
+                listener.EnableMeasurementEvents(instrument, family);
+            }
+        };
+        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, family) => ((Family)family!).Record(value, tags));
+        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, family) => ((Family)family!).Record(value, tags));
+        _listener.Start();
+    }
+
+    /// <summary>Reads all instruments, and writes them in the order of their names.</summary>
+    public string Scrape()
+    {
+        lock (_scrape)
+        {
+            Family[] families = [.. _families.OrderBy(family => family.Name, StringComparer.Ordinal)];
+            Array.ForEach(families, family => family.ForgetObservations());
+            _listener.RecordObservableInstruments();
+            StringBuilder text = new(16 << 10);
+            Array.ForEach(families, family => family.Write(text));
+            return text.ToString();
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _listener.Dispose();
+
+    /// <summary>The series of one instrument, by their tags.</summary>
+    private sealed class Family(Instrument instrument)
+    {
+        private readonly ConcurrentDictionary<Tag[], Series>.AlternateLookup<ReadOnlySpan<Tag>> _series =
+            new ConcurrentDictionary<Tag[], Series>(new TagsComparer()).GetAlternateLookup<ReadOnlySpan<Tag>>();
+
+        private readonly double[] _bounds = instrument is Histogram<double> histogram
+            ? [.. histogram.Advice?.HistogramBucketBoundaries ?? [], double.PositiveInfinity] : [];
+
+        private readonly string _type = instrument switch
+        {
+            Counter<long> or ObservableCounter<double> => "counter",
+            UpDownCounter<long> or ObservableGauge<double> => "gauge",
+            Histogram<double> => "histogram",
+            _ => throw new NotSupportedException($"{instrument.Name} has an unsupported type, {instrument.GetType()}."),
+        };
+
+        public string Name => instrument.Name;
+
+        /// <summary>An observable instrument reports totals, so each scrape starts from nothing.</summary>
+        public void ForgetObservations()
+        {
+            if (instrument.IsObservable)
+            {
+                _series.Dictionary.Clear();
+            }
+        }
+
+        public void Record(double value, ReadOnlySpan<Tag> tags)
+        {
+            if (!_series.TryGetValue(tags, out Series? series))
+            {
+                series = _series.Dictionary.GetOrAdd(tags.ToArray(), new Series(_bounds.Length));
+            }
+
+            int bucket = Array.BinarySearch(_bounds, value);
+            lock (series)
+            {
+                series.Sum += value;
+                if (_bounds.Length > 0)
+                {
+                    series.Buckets[bucket < 0 ? ~bucket : bucket]++;
+                }
+            }
+        }
+
+        public void Write(StringBuilder text)
+        {
+            text.Append(CultureInfo.InvariantCulture, $"# HELP {Name} {instrument.Description}\n# TYPE {Name} {_type}\n");
+            if (instrument is Counter<long> or UpDownCounter<long> && _series.Dictionary.IsEmpty)
+            {
+                WriteSample(text, "", [], 0);
+            }
+
+            foreach ((Tag[] tags, Series series) in _series.Dictionary.OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
+            {
+                double sum;
+                long[] buckets;
+                lock (series)
+                {
+                    (sum, buckets) = (series.Sum, [.. series.Buckets]);
+                }
+
+                long count = 0;
+                for (int i = 0; i < buckets.Length; i++)
+                {
+                    WriteSample(text, "_bucket", [.. tags, new Tag("le", i == buckets.Length - 1 ? "+Inf" : _bounds[i])], count += buckets[i]);
+                }
+
+                WriteSample(text, buckets.Length > 0 ? "_sum" : "", tags, sum);
+                if (buckets.Length > 0)
+                {
+                    WriteSample(text, "_count", tags, count);
+                }
+            }
+        }
+
+        private static string Labels(Tag[] tags) => tags.Length == 0 ? "" : $"{{{string.Join(',', tags.Select(tag => $"{tag.Key}=\"{Escape(tag.Value)}\""))}}}";
+
+        private static string Escape(object? value) => new StringBuilder(Convert.ToString(value, CultureInfo.InvariantCulture))
+            .Replace("\\", "\\\\").Replace("\"", "\\\"").Replace("\n", "\\n").ToString();
+
+        private void WriteSample(StringBuilder text, string suffix, Tag[] tags, double value) =>
+            text.Append(CultureInfo.InvariantCulture, $"{Name}{suffix}{Labels(tags)} {value:R}\n");
+    }
+
+    private sealed class Series(int bucketCount)
+    {
+        public double Sum { get; set; }
+
+        public long[] Buckets { get; } = new long[bucketCount];
+    }
+
+    /// <summary>Finds a series by a span of tags, so that recording a measurement allocates nothing.</summary>
+    private sealed class TagsComparer : IEqualityComparer<Tag[]>, IAlternateEqualityComparer<ReadOnlySpan<Tag>, Tag[]>
+    {
+        public Tag[] Create(ReadOnlySpan<Tag> alternate) => alternate.ToArray();
+
+        public bool Equals(Tag[]? x, Tag[]? y) => Equals(new ReadOnlySpan<Tag>(x), y!);
+
+        public int GetHashCode(Tag[] obj) => GetHashCode(new ReadOnlySpan<Tag>(obj));
+
+        public bool Equals(ReadOnlySpan<Tag> alternate, Tag[] other)
+        {
+            bool isEqual = alternate.Length == other.Length;
+            for (int i = 0; isEqual && i < other.Length; i++)
+            {
+                isEqual = alternate[i].Key == other[i].Key && Equals(alternate[i].Value, other[i].Value);
+            }
+
+            return isEqual;
+        }
+
+        public int GetHashCode(ReadOnlySpan<Tag> alternate)
+        {
+            HashCode hash = default;
+            foreach (Tag tag in alternate)
+            {
+                hash.Add(tag.Value);
+            }
+
+            return hash.ToHashCode();
+        }
+    }
+}

@@ -1,0 +1,169 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using System.Text.Json;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Memory;
+using RaftStore.Services.Status;
+
+namespace RaftStore.Server.Telemetry;
+
+/// <summary>The metrics that are read when somebody collects them. To add one, add a line here, and regenerate <c>docs/reference/metrics.md</c>.</summary>
+/// <param name="audit">Null without <c>--audit-log</c>.</param>
+internal sealed class ServerMetrics(
+    Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, AuditLog? audit = null)
+{
+    /// <summary>Creates the instruments.</summary>
+    public void Declare()
+    {
+        DeclareRaft();
+        DeclareWork();
+        DeclareStore();
+        DeclareServer();
+        DeclareProcess();
+    }
+
+    private static int Flag(bool isSet) => isSet ? 1 : 0;
+
+    private static KeyValuePair<string, object?> Tag(string label, string value) => new(label, value);
+
+    private static double OfProcess(Func<Process, double> read)
+    {
+        using Process process = Process.GetCurrentProcess();
+        return read(process);
+    }
+
+    private void DeclareRaft()
+    {
+        Group("raftstore_raft_role", "1 for the node's current `role`, 0 for the others.", "role", () => Enum.GetValues<RaftRole>()
+            .Select(role => (JsonNamingPolicy.KebabCaseLower.ConvertName(role.ToString()), (double)Flag(role == node.Status.Role))));
+        Group("raftstore_raft_term", "The node's term, which rises with every election.", () => node.Status.Term);
+        Group("raftstore_raft_has_leader", "1 while the node knows a leader.", () => Flag(!node.Status.Leader.IsNone));
+        Group("raftstore_raft_commit_index", "The last entry known to be committed.", () => node.Status.CommitIndex);
+        Group("raftstore_raft_applied_index", "The last entry applied on this node.", () => node.Status.AppliedIndex);
+        Group("raftstore_raft_durable_index", "The last entry synced to this node's disk.", () => node.Status.DurableIndex);
+        Group("raftstore_raft_unapplied_bytes", "Bytes of the log not applied yet. Above 64 MiB, new writes are rejected.", () => node.Status.UnappliedBytes);
+        Group("raftstore_raft_first_index", "The first log entry kept in memory for followers that are behind.", () => node.Status.FirstIndex);
+        Group("raftstore_raft_snapshot_index", "The last entry in the latest durable snapshot.", () => node.Status.SnapshotIndex);
+        Group("raftstore_raft_members", "Voters in the current configuration.", () => node.Status.Configuration.Voters.Length);
+        Group("raftstore_raft_learners", "Learners in the current configuration.", () => node.Status.Configuration.Learners.Length);
+        Group("raftstore_raft_staleness_seconds", "The most that a stale read on this node can be behind. Missing until the node has heard from a leader.",
+            () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
+        Group("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
+        Group("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));
+        Group("raftstore_log_has_space", "0 while the disk is full and new entries are rejected.", () => Flag(node.Status.HasLogSpace));
+        Group("raftstore_log_sync_seconds", "Time of a log write with its sync, by `quantile` (0.5, 0.99, 1) of the last 1,024 writes.", "quantile", () =>
+        {
+            SyncLatency sync = node.Status.SyncLatency;
+            return [("0.5", sync.P50Microseconds / 1e6), ("0.99", sync.P99Microseconds / 1e6), ("1", sync.MaxMicroseconds / 1e6)];
+        });
+    }
+
+    private void DeclareWork()
+    {
+        Group("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
+        Group("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
+        Group("raftstore_raft_proposals_total", "Commands that this node appended as leader.", () => node.Counters.Proposals);
+        Group("raftstore_raft_applied_batches_total", "Batches applied. Entries per batch is the size of a group commit.", () => node.Counters.AppliedBatches);
+        Group("raftstore_raft_applied_entries_total", "Entries applied.", () => node.Counters.AppliedEntries);
+        Group("raftstore_raft_appends_dropped_total", "AppendEntries dropped because the disk was full or too much was waiting to be applied.",
+            () => node.Counters.AppendsDropped);
+        Group("raftstore_reads_confirmed_total", "Linearizable reads confirmed.", () => node.Counters.ConfirmedReads);
+        Group("raftstore_read_rounds_total", "ReadIndex rounds. One round serves every read that waits.", () => node.Counters.ReadRounds);
+        Group("raftstore_writes_forwarded_total", "Writes forwarded to the leader.", () => node.Counters.ForwardedWrites);
+        Group("raftstore_writes_served_for_peers_total", "Writes proposed for other members.", () => node.Counters.ForwardedWritesServed);
+        Group("raftstore_writes_refused_total", "Writes rejected because a queue, a table, memory or the disk was full.", () => node.Counters.RefusedWrites);
+        Group("raftstore_writes_timed_out_total", "Writes that timed out.", () => node.Counters.TimedOutWrites);
+        Group("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Counters.Waiters);
+        Group("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
+        Group("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () => node.Counters.SnapshotsFailed);
+        Group("raftstore_snapshots_sent_total", "Snapshots sent to a follower and installed there.", () => node.Counters.SnapshotsSent);
+        Group("raftstore_snapshots_installed_total", "Snapshots received and installed.", () => node.Counters.SnapshotsInstalled);
+        Group("raftstore_snapshots_refused_total", "Snapshots received damaged and dropped.", () => node.Counters.SnapshotsRefused);
+        Group("raftstore_node_frames_sent_total", "Frames passed to the peer connections.", () => node.Counters.FramesSent);
+        Group("raftstore_node_frames_dropped_total", "Frames dropped because a connection or the input queue was full.", () => node.Counters.FramesDropped);
+        Group("raftstore_node_frames_refused_total", "Frames that were malformed or not from a member.", () => node.Counters.FramesRefused);
+    }
+
+    private void DeclareStore()
+    {
+        Group("raftstore_store_revision", "The store's revision.", () => node.View?.Revision);
+        Group("raftstore_store_compacted_revision", "The oldest revision that can be read.", () => node.View?.CompactedRevision);
+        Group("raftstore_store_keys", "Live keys.", () => node.View?.KeyCount);
+        Group("raftstore_store_bytes", "Bytes of keys and values, old versions included.", () => node.View?.StoredBytes);
+        Group("raftstore_store_cluster_time_seconds", "Cluster time of the last applied entry.", () => node.View?.ClusterTimeMs / 1e3);
+        Group("raftstore_quota_used_bytes", "Bytes that count towards the quota.", () => node.View?.UsedBytes);
+        Group("raftstore_quota_history_bytes", "The part of the used quota that is history. Puts displace it.", () => node.View?.HistoryBytes);
+        Group("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () => Quota()?.LimitBytes);
+        Group("raftstore_quota_alarm", "1 if the store is nearly full, or read-only.", () => Quota() is { } quota ? Flag(quota.HasAlarm) : null);
+    }
+
+    private void DeclareServer()
+    {
+        Add("raftstore_build_info", "Always 1. Its label is the `version`.", "version", () => [(ServerVersion.Text, 1)]);
+        Add("raftstore_formed", "1 once the node is a member of a cluster.", () => Flag(node.IsStarted));
+        Add("raftstore_has_memory", "0 while the node is short of memory and, as leader, rejects puts.",
+            () => node.StatusOrNull is { } status ? Flag(status.HasMemory) : null);
+        Add("raftstore_memory_used_bytes", "Resident memory of the process.", () => Memory()?.ResidentBytes);
+        Add("raftstore_memory_limit_bytes", "The memory budget, --max-memory.", () => Memory()?.LimitBytes);
+        Add("raftstore_memory_part_bytes", "Estimated memory by `part`, as memory.parts in /v1/status.", "part",
+            () => Memory()?.Parts.Select(part => (part.Name, (double)part.Bytes)) ?? []);
+        Add("raftstore_certificate_expiry_timestamp_seconds", "When this node's certificate `for` clients or nodes expires, in seconds since 1970.", "for",
+            () => node.Certificates.Select(files => (files.Purpose, (files.Current.NotAfter - DateTime.UnixEpoch).TotalSeconds)));
+        Add("raftstore_audit_lines_dropped_total", "Lines of the audit log that could not be written. Only with --audit-log.", () => audit?.Dropped);
+        Add("raftstore_client_connections", "Open client connections.", () => connections.Limiter.Count);
+        Add("raftstore_client_connections_limit", "The limit on client connections.", () => connections.Limiter.Limit);
+        Add("raftstore_client_connections_closed_total", "Connections closed because a limit was reached.", () => connections.Limiter.ClosedCount);
+        Add("raftstore_peer_connections", "Open connections to and from peers.", () => node.PeerCounters.ConnectionsOpen);
+        Add("raftstore_peer_sent_bytes_total", "Bytes written to peers.", () => node.PeerCounters.BytesSent);
+        Add("raftstore_peer_received_bytes_total", "Bytes read from peers.", () => node.PeerCounters.BytesReceived);
+        Add("raftstore_peer_frames_dropped_total", "Frames not sent because a queue was full or a connection was down.", () => node.PeerCounters.FramesDropped);
+        Add("raftstore_peer_frames_refused_total", "Peer connections closed because of malformed frames.", () => node.PeerCounters.FramesRefused);
+        Add("raftstore_peer_handshakes_refused_total", "Peer connections closed because the other side was not the expected node.",
+            () => node.PeerCounters.HandshakesRefused);
+    }
+
+    private void DeclareProcess()
+    {
+        Add("process_cpu_seconds_total", "Processor time used.", () => Environment.CpuUsage.TotalTime.TotalSeconds);
+        Add("process_resident_memory_bytes", "Resident memory.", () => Environment.WorkingSet);
+        Add("process_threads", "Threads of the process.", () => OfProcess(process => process.Threads.Count));
+        Add("process_start_time_seconds", "When the process started, in seconds since 1970.",
+            () => OfProcess(process => new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1e3));
+        Add("dotnet_gc_collections_total", "Garbage collections, by `generation`.", "generation",
+            () => [("0", GC.CollectionCount(0)), ("1", GC.CollectionCount(1)), ("2", GC.CollectionCount(2))]);
+        Add("dotnet_gc_heap_bytes", "Bytes on the managed heap after the last collection.", () => GC.GetGCMemoryInfo().HeapSizeBytes);
+        Add("dotnet_gc_allocated_bytes_total", "Bytes allocated on the managed heap.", () => GC.GetTotalAllocatedBytes());
+        Add("dotnet_gc_pause_seconds_total", "Time that garbage collections paused the process.", () => GC.GetTotalPauseDuration().TotalSeconds);
+        Add("dotnet_threadpool_queue_length", "Work items waiting for a pool thread.", () => ThreadPool.PendingWorkItemCount);
+    }
+
+    private QuotaUse? Quota() => node.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes) : null;
+
+    private MemoryUsage? Memory() => node.IsStarted ? memory.Measure(bodies.ArrivingBytes) : null;
+
+    /// <summary>Declares a metric with one series, which is missing while <paramref name="read"/> returns null.</summary>
+    private void Add(string name, string help, Func<double?> read) => Observe(name, help, () => read() is { } value ? [new(value)] : []);
+
+    /// <summary>Declares a metric with one series for each value of a label.</summary>
+    private void Add(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
+        Observe(name, help, () => read().Select(one => new Measurement<double>(one.Value, Tag(label, one.Label))));
+
+    /// <summary>Declares a metric of the Raft group. It is missing until the node has started.</summary>
+    private void Group(string name, string help, Func<double?> read) =>
+        Observe(name, help, () => node.IsStarted && read() is { } value ? [new(value, GroupTag())] : []);
+
+    private void Group(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
+        Observe(name, help, () => node.IsStarted ? read().Select(one => new Measurement<double>(one.Value, GroupTag(), Tag(label, one.Label))) : []);
+
+    private KeyValuePair<string, object?> GroupTag() => Tag("group", node.Group.ToString());
+
+    /// <summary>As usual in Prometheus, a name that ends in <c>_total</c> is a counter.</summary>
+    private void Observe(string name, string help, Func<IEnumerable<Measurement<double>>> read) => _ = name.EndsWith("_total", StringComparison.Ordinal)
+        ? meter.CreateObservableCounter(name, read, description: help) : (Instrument)meter.CreateObservableGauge(name, read, description: help);
+}

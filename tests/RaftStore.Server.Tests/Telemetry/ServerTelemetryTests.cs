@@ -1,0 +1,103 @@
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using System.Text;
+using RaftStore.Etcd;
+using RaftStore.Server.Middleware;
+using RaftStore.Server.Tests.Etcd;
+using RaftStore.Server.Tests.Support;
+
+namespace RaftStore.Server.Tests.Telemetry;
+
+[Collection(OneNodeCollection.Name)]
+public sealed class ServerTelemetryTests(OneNode node)
+{
+    [Fact]
+    public async Task GrpcCalls_TwoServersInOneProcess_CountByMethodAndCodeOnTheirOwnServer()
+    {
+        await using TestServer called = await TestServer.StartReadyAsync();
+        await using TestServer idle = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(called.BaseAddress);
+
+        await etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = EtcdCaller.Bytes("a") });
+        await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest());
+
+        foreach (string code in new[] { "OK", "InvalidArgument" })
+        {
+            string line = $"raftstore_grpc_requests_total{{method=\"etcdserverpb.KV/Put\",code=\"{code}\"}} 1";
+            await TestServer.UntilAsync(() => called.HasMetricAsync(line), line);
+        }
+
+        Assert.True(await idle.HasMetricAsync("raftstore_grpc_requests_total 0"));
+    }
+
+    [Fact]
+    public async Task Write_Completed_IsInTheHistogramsOfSyncCommitAndApply()
+    {
+        await node.PutAsync(OneNode.Key(), "x");
+
+        string text = await node.Client.GetStringAsync("/metrics");
+
+        Assert.All(["log_sync", "raft_commit", "raft_apply"], stage => Assert.Matches($"\nraftstore_{stage}_duration_seconds_count [1-9]", text));
+    }
+
+    [Fact]
+    public async Task Request_WithAListener_HasASpanUnderItsTraceParentThatNamesNoKey()
+    {
+        (ActivityTraceId trace, ActivitySpanId parent) = (ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom());
+        TaskCompletionSource<Activity> stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using ActivityListener listener = new()
+        {
+            ShouldListenTo = source => source.Name == RequestTelemetry.SourceName,
+            Sample = (ref ActivityCreationOptions<ActivityContext> span) => span.Parent.TraceId == trace ? ActivitySamplingResult.AllData : default,
+            ActivityStopped = span => stopped.TrySetResult(span),
+        };
+        ActivitySource.AddActivityListener(listener);
+
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/traced", ("traceparent", $"00-{trace}-{parent}-01"));
+        Activity activity = await stopped.Task.WaitAsync(TimeSpan.FromMinutes(1));
+
+        Assert.Equal(("GET /v1/kv/{**key}", parent), (activity.DisplayName, activity.ParentSpanId));
+        Assert.Equal([new("raftstore.node", "solo"), new KeyValuePair<string, object?>("http.response.status_code", 404)], activity.TagObjects);
+    }
+
+    [Fact]
+    public async Task Reference_OfMetrics_IsCurrent()
+    {
+        string[] lines = (await node.Client.GetStringAsync("/metrics")).Split('\n');
+        IEnumerable<string> routes = MappedRoute.Of(node.Server).Where(route => !route.Policy.IsGrpc).Select(route => $"`{route.Policy.MetricName}`");
+        StringBuilder page = new($"""
+            # Metrics
+
+            <!-- Generated from the server's instruments. To rewrite it, run the tests of RaftStore.Server with RAFTSTORE_UPDATE_REFERENCE=1. -->
+
+            `GET /metrics` returns these in the Prometheus text format. A program that embeds the server can also listen to the meter
+            `{RequestTelemetry.SourceName}`, and to the activity source of the same name, which has a span for each request.
+
+            Metrics that describe the Raft group have the label `group`. It is always `0`. They are missing until the node is a member of a cluster, and
+            those of the store are also missing while it loads a snapshot.
+
+            | name | type | group | meaning |
+            | --- | --- | --- | --- |
+
+            """);
+        foreach ((int i, string line) in lines.Index().Where(entry => entry.Item.StartsWith("# HELP ", StringComparison.Ordinal)))
+        {
+            string[] help = line.Split(' ', 4);
+            string group = lines[i + 2].Contains("{group=", StringComparison.Ordinal) ? "yes" : "";
+            page.AppendJoin("", "| `", help[2], "` | ", lines[i + 1].Split(' ')[3], " | ", group, " | ", help[3], " |\n");
+        }
+
+        page.Append("\nThe values of `route` are:\n");
+        page.AppendJoin(",\n", routes.Distinct().Order(StringComparer.Ordinal).Chunk(12).Select(chunk => string.Join(", ", chunk)));
+        page.Append(",\nand `other` for an unknown path.\n");
+        if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
+        {
+            await File.WriteAllTextAsync(PagePath(), page.ToString());
+        }
+
+        Assert.Equal(page.ToString(), await File.ReadAllTextAsync(PagePath()));
+    }
+
+    private static string PagePath([CallerFilePath] string thisFile = "") =>
+        Path.Combine(Path.GetDirectoryName(thisFile)!, "..", "..", "..", "docs", "reference", "metrics.md");
+}
