@@ -194,8 +194,7 @@ internal sealed class SimulatedBootstrap
         IsBootstrapped = true;
         _world.Trace.Print(
             $"cluster {identity.Cluster} is bootstrapped by {string.Join(", ", identity.InitialMembers.Voters.Select(member => member.Name))}, out of "
-                + $"{_nodes.Count} "
-            + $"machines");
+            + $"{_nodes.Count} machines");
         _world.Found(identity.InitialMembers, identity.Cluster);
         foreach (Member member in identity.InitialMembers.Voters)
         {

@@ -1,4 +1,5 @@
 using RaftStore.Verification.Operations;
+using static RaftStore.Verification.Operations.OperationFormatter;
 
 namespace RaftStore.Verification.Keys;
 
@@ -83,15 +84,14 @@ internal sealed class KeyFacts
         if (!_writers.TryGetValue(value, out KeyEvent? writer))
         {
             Contradict(_refused.TryGetValue(value, out Operation? refused)
-                ? new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}', the value of a write that was answered as "
-                + $"not applied", refused, by)
-                : new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}', which no write explains", by));
+                ? new Contradiction($"'{Short(Key)}' held '{Short(value)}', the value of a write that was answered as not applied", refused, by)
+                : new Contradiction($"'{Short(Key)}' held '{Short(value)}', which no write explains", by));
             return;
         }
 
         if (by.Outcome == OperationOutcome.Ok && by.CompletedAt < writer.From)
         {
-            Contradict(new Contradiction($"'{OperationFormatter.Short(Key)}' held '{OperationFormatter.Short(value)}' before any client had begun to write it",
+            Contradict(new Contradiction($"'{Short(Key)}' held '{Short(value)}' before any client had begun to write it",
                 by, writer.Source));
         }
 
@@ -106,8 +106,7 @@ internal sealed class KeyFacts
             if (writer.Floor.Revision >= modRevision)
             {
                 Contradict(new Contradiction(
-                    $"'{OperationFormatter.Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been answered "
-                        + $"before "
+                    $"'{Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been answered before "
                     + $"that write began", writer.Floor.By!, writer.Source, by));
             }
         }
@@ -172,8 +171,7 @@ internal sealed class KeyFacts
         if (!_revisions.TryAdd(value, (revision, by)) && _revisions[value].Revision != revision)
         {
             Contradict(new Contradiction(
-                $"the answers say that '{OperationFormatter.Short(value)}' was written to '{OperationFormatter.Short(Key)}' at revision "
-                    + $"{_revisions[value].Revision} and at revision "
+                $"the answers say that '{Short(value)}' was written to '{Short(Key)}' at revision {_revisions[value].Revision} and at revision "
                 + $"{revision}: it took effect twice, or one answer is wrong", _revisions[value].By, by));
         }
 
@@ -181,8 +179,7 @@ internal sealed class KeyFacts
         {
             string other = _values[revision];
             Contradict(new Contradiction(
-                $"the answers say that revision {revision} of '{OperationFormatter.Short(Key)}' wrote both '{OperationFormatter.Short(other)}' and "
-                    + $"'{OperationFormatter.Short(value)}'",
+                $"the answers say that revision {revision} of '{Short(Key)}' wrote both '{Short(other)}' and '{Short(value)}'",
                 _revisions[other].By, by));
         }
     }

@@ -1,5 +1,6 @@
 using RaftStore.Verification.Keys;
 using RaftStore.Verification.Operations;
+using static RaftStore.Verification.Operations.OperationFormatter;
 
 namespace RaftStore.Verification.Revisions;
 
@@ -44,7 +45,7 @@ internal sealed class RangeChecker
             {
                 if (!range.Covers(item.Key))
                 {
-                    yield return (item.Key, new Contradiction($"a range showed '{OperationFormatter.Short(item.Key)}', which lies outside it", range));
+                    yield return (item.Key, new Contradiction($"a range showed '{Short(item.Key)}', which lies outside it", range));
                 }
                 else if (_facts.TryGetValue(item.Key, out KeyFacts? facts))
                 {
@@ -53,8 +54,7 @@ internal sealed class RangeChecker
                 else
                 {
                     yield return (item.Key,
-                        new Contradiction($"a range showed '{OperationFormatter.Short(item.Key)}' = '{OperationFormatter.Short(item.Value)}', which no write "
-                            + $"explains", range));
+                        new Contradiction($"a range showed '{Short(item.Key)}' = '{Short(item.Value)}', which no write explains", range));
                 }
             }
         }
@@ -98,7 +98,7 @@ internal sealed class RangeChecker
     {
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok && range.Covers(key)))
         {
-            yield return KeyEvents.OfRange(range, OperationFormatter.Seen(range, key), _revisions.Before(range.InvokedAt))!;
+            yield return KeyEvents.OfRange(range, Seen(range, key), _revisions.Before(range.InvokedAt))!;
         }
     }
 
@@ -110,13 +110,13 @@ internal sealed class RangeChecker
             return;
         }
 
-        string key = OperationFormatter.Short(facts.Key);
+        string key = Short(facts.Key);
         string reader = $"{(read.IsRange ? "a range" : "a read of the past")} at revision {revision}";
         string truth = newest is not { } write ? "which was written later"
-            : $"although revision {write.Revision} had {(write.Value is { } other ? $"written '{OperationFormatter.Short(other)}'" : "deleted it")}";
+            : $"although revision {write.Revision} had {(write.Value is { } other ? $"written '{Short(other)}'" : "deleted it")}";
         facts.Disagreement ??= value is null
-            ? $"{reader} misses '{key}', which held '{OperationFormatter.Short(newest!.Value.Value!)}' of revision {newest.Value.Revision}"
-            : $"{reader} shows '{key}' = '{OperationFormatter.Short(value)}', {truth}";
+            ? $"{reader} misses '{key}', which held '{Short(newest!.Value.Value!)}' of revision {newest.Value.Revision}"
+            : $"{reader} shows '{key}' = '{Short(value)}', {truth}";
     }
 
     private static Dictionary<string, ReadItem> Shown(Operation range)

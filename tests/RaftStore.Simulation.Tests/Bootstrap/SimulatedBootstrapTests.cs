@@ -3,7 +3,7 @@ using System.Globalization;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 
-namespace RaftStore.Simulation.Tests.SimulatedBootstrap;
+namespace RaftStore.Simulation.Tests.Bootstrap;
 
 /// <summary>Clusters founded by discovery, each with a very short run afterwards.</summary>
 [Trait("Speed", "Slow")]
