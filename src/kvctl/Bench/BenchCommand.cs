@@ -39,9 +39,9 @@ internal static class BenchCommand
             "raftstore; etcd: over gRPC, by default at 127.0.0.1:2379; null: an empty endpoint, by default at 127.0.0.1:7480.");
         Option<string?> pids = Option<string?>("--pids", "PID,…", null, "Server processes on this machine. Prints the CPU time they use per operation.");
         Option<int> seed = Option("--seed", "N", 1, "The seed for the keys and values.");
-        Option<int?> threads = Option<int?>("--threads", "N", null, "Threads for the connections, if there are more than 4 clients. Default: half the cores.");
+        Option<int?> threads = Option<int?>("--threads", "N", null, "The most threads that the load generator may use. Default: about one per core.");
         var command = new Command("bench", "Measures throughput and latency. A narrow terminal gets fewer columns; -o json has everything. "
-            + $"Its keys begin with {RequestTemplate.KeyPrefix}; remove them with kvctl del --prefix {RequestTemplate.KeyPrefix}")
+            + $"Its keys begin with {RequestSource.KeyPrefix}; remove them with kvctl del --prefix {RequestSource.KeyPrefix}")
         {
             workload, clients, duration, warmup, valueSize, keys, reads, skipPreload, target, pids, seed, threads,
         };
@@ -66,7 +66,7 @@ internal static class BenchCommand
                 ReadPercent = InRange("--reads", parsed.GetValue(reads), 0, 100),
                 SkipsPreload = parsed.GetValue(skipPreload),
                 Seed = parsed.GetValue(seed),
-                Threads = InRange("--threads", parsed.GetValue(threads) ?? Math.Max(1, Environment.ProcessorCount / 2), 1, 64),
+                Threads = parsed.GetValue(threads) is { } count ? InRange("--threads", count, 1, 64) : null,
                 Pids = parsed.GetValue(pids) is { } list ? ParsePids(list) : [],
             }, cancellationToken);
         });
@@ -86,7 +86,14 @@ internal static class BenchCommand
 
     private static async Task<int> RunAsync(Session session, BenchOptions options, CancellationToken cancellationToken)
     {
-        List<Uri> reachable = Dialer.Reachable(options.Endpoints);
+        if (options.Threads is { } threads)
+        {
+            ThreadPool.SetMinThreads(1, 1);
+            ThreadPool.SetMaxThreads(threads, threads);
+            ThreadPool.SetMinThreads(threads, threads);
+        }
+
+        List<Uri> reachable = await options.Endpoints.ToAsyncEnumerable().Where(IsReachableAsync).ToListAsync(cancellationToken);
         if (reachable.Count == 0)
         {
             session.Note($"bench: no endpoint accepts a connection ({string.Join(", ", options.Endpoints.Select(endpoint => endpoint.Authority))})");
@@ -108,13 +115,18 @@ internal static class BenchCommand
 
         string? version = options.Target == BenchTarget.RaftStore ? await VersionAsync(session, reachable[0], cancellationToken) : null;
         var run = new BenchRun(options, session.Io.Error, cancellationToken);
-        if (options.Reads && options.Target != BenchTarget.Null && !options.SkipsPreload && run.Preload() is var preload && preload.Finished < options.Keys)
+        if (options.NeedsPreload && await run.PreloadAsync() is var preload && preload.Succeeded < options.Keys)
         {
             session.Note("bench: the keys to read could not be written");
             return preload.IsDenied ? ExitCode.Denied : ExitCode.Unavailable;
         }
 
-        BenchResult[] results = [.. options.Clients.Select(run.Run)];
+        List<BenchResult> results = [];
+        foreach (int clients in options.Clients)
+        {
+            results.Add(await run.RunAsync(clients));
+        }
+
         if (session.IsJson)
         {
             session.Print(BenchReport.ToJson(options, version, results) + "\n");
@@ -129,13 +141,19 @@ internal static class BenchCommand
             session.Note("bench: errors with " + line);
         }
 
-        if (results.Any(result => result.Stats.AnsweredInTime == 0))
+        if (results.Any(result => result.Stats.Operations == 0))
         {
             session.Note("bench: no request succeeded in at least one run, so that run measured nothing");
             return results.Any(result => result.Stats.IsDenied) ? ExitCode.Denied : ExitCode.Unavailable;
         }
 
         return ExitCode.Ok;
+    }
+
+    private static async ValueTask<bool> IsReachableAsync(Uri endpoint, CancellationToken cancellationToken)
+    {
+        await using Stream? connection = await BenchConnection.TryConnectAsync([endpoint], cancellationToken);
+        return connection is not null;
     }
 
     private static IReadOnlyList<Uri> EndpointsOf(Session session, BenchTarget target)
@@ -193,7 +211,7 @@ internal static class BenchCommand
     private static List<int> ParsePids(string text)
     {
         List<int> pids = ParseNumbers("--pids", text, int.MaxValue);
-        return pids.Find(pid => ProcessCpu.Used(pid) is null) is > 0 and var missing
+        return pids.Find(pid => BenchRun.CpuTime(pid) is null) is > 0 and var missing
             ? throw new UsageException($"--pids: there is no process {missing} on this machine") : pids;
     }
 

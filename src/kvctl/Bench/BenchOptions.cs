@@ -3,7 +3,29 @@ using System.Net.Security;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>The options of a benchmark.</summary>
+/// <summary>The requests to send. <see cref="Get"/> and <see cref="Mixed"/> use linearizable reads.</summary>
+internal enum BenchWorkload
+{
+    Put,
+    Get,
+    Stale,
+    Mixed,
+}
+
+/// <summary>The kind of server to measure.</summary>
+internal enum BenchTarget
+{
+    /// <summary>RaftStore's HTTP API.</summary>
+    RaftStore,
+
+    /// <summary>etcd's gRPC API.</summary>
+    Etcd,
+
+    /// <summary>An HTTP endpoint that does nothing, to find the limit of the load generator and the HTTP server.</summary>
+    Null,
+}
+
+/// <summary>The validated command line of <c>kvctl bench</c>.</summary>
 internal sealed record BenchOptions
 {
     public required BenchWorkload Workload { get; init; }
@@ -12,13 +34,13 @@ internal sealed record BenchOptions
 
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
-    /// <summary>Who the user is; null for nobody.</summary>
+    /// <summary>The <c>Authorization</c> header of HTTP requests; null to send none.</summary>
     public AuthenticationHeaderValue? Authorization { get; init; }
 
-    /// <summary>Certificates for https:// endpoints; null to trust the system's authorities.</summary>
+    /// <summary>TLS options for https:// endpoints; null for the system's defaults.</summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
 
-    /// <summary>The numbers of clients, with a run for each.</summary>
+    /// <summary>The number of clients in each run.</summary>
     public required IReadOnlyList<int> Clients { get; init; }
 
     public required TimeSpan Duration { get; init; }
@@ -33,16 +55,15 @@ internal sealed record BenchOptions
     /// <summary>The percentage of reads in a mixed workload.</summary>
     public required int ReadPercent { get; init; }
 
-    /// <summary>Whether the keys exist already.</summary>
     public required bool SkipsPreload { get; init; }
 
     public required int Seed { get; init; }
 
-    /// <summary>The number of threads for the connections.</summary>
-    public required int Threads { get; init; }
+    /// <summary>The size of the thread pool; null leaves it to the runtime.</summary>
+    public int? Threads { get; init; }
 
-    /// <summary>The server processes on this machine whose CPU time is measured.</summary>
+    /// <summary>The local server processes whose CPU time is measured.</summary>
     public required IReadOnlyList<int> Pids { get; init; }
 
-    public bool Reads => Workload != BenchWorkload.Put;
+    public bool NeedsPreload => Workload != BenchWorkload.Put && Target != BenchTarget.Null && !SkipsPreload;
 }

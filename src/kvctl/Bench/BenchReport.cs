@@ -57,7 +57,7 @@ internal static class BenchReport
         }
 
         json.WriteNumber("seed", options.Seed);
-        json.WriteNumber("generatorThreads", options.Threads);
+        json.WriteNumber("generatorThreads", options.Threads ?? Environment.ProcessorCount);
         WriteMachine(json);
         json.WriteStartArray("runs");
         foreach (BenchResult result in results)
@@ -99,7 +99,7 @@ internal static class BenchReport
     {
         json.WriteStartObject();
         json.WriteNumber("clients", result.Clients);
-        json.WriteNumber("operations", result.Stats.AnsweredInTime);
+        json.WriteNumber("operations", result.Stats.Operations);
         json.WriteNumber("operationsPerSecond", Math.Round(result.PerSecond, 1));
         WriteLatencies(json, "latencyMs", result.Latencies);
         if (options.Workload == BenchWorkload.Mixed)

@@ -1,103 +1,128 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Runs a benchmark: first writes the keys that will be read, then does one run for each number of clients.</summary>
+/// <summary>Drives a closed loop: each client sends its next request as soon as it has a response.</summary>
 internal sealed class BenchRun(BenchOptions options, TextWriter progress, CancellationToken cancellationToken)
 {
-    /// <summary>Connections that write those keys. More would not make the servers faster.</summary>
+    /// <summary>More clients would not make the preload faster.</summary>
     private const int PreloadClients = 64;
 
-    /// <summary>The preload stops after this many failures.</summary>
     private const int MaxPreloadErrors = 1000;
 
     private static readonly TimeSpan ProgressPeriod = TimeSpan.FromSeconds(1);
 
-    private readonly Dialer _dialer = new(options.Endpoints, options.Tls);
+    /// <summary>How long to wait for outstanding responses after the measurement.</summary>
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(6);
 
-    /// <summary>Writes keys 0 to <see cref="BenchOptions.Keys"/> − 1, and retries each until it is acknowledged. Gives up after many failures.</summary>
-    public BenchStats Preload()
+    /// <summary>The user and system CPU time that a local process has used; null if there is no such process.</summary>
+    public static TimeSpan? CpuTime(int pid)
     {
-        var window = BenchWindow.Unbounded();
-        using var crew = new BenchWorkers(options with { Workload = BenchWorkload.Put }, (int)Math.Min(PreloadClients, options.Keys), _dialer);
-        crew.Start(window, new SharedCounter(0, options.Keys));
-        while (!crew.Wait(ProgressPeriod))
+        try
         {
-            progress.WriteLine(string.Create(CultureInfo.InvariantCulture, $"preload: {crew.Finished} of {options.Keys} keys"));
-            if (crew.Failed > MaxPreloadErrors || cancellationToken.IsCancellationRequested)
+            using Process process = Process.GetProcessById(pid);
+            return process.TotalProcessorTime;
+        }
+        catch (Exception e) when (e is ArgumentException or InvalidOperationException or Win32Exception)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Writes the keys that will be read, and retries each until it is acknowledged. Gives up after many failures.</summary>
+    public async Task<BenchStats> PreloadAsync()
+    {
+        var stats = new BenchStats(from: 0, until: long.MaxValue);
+        using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        int count = (int)Math.Min(PreloadClients, options.Keys);
+        Task clients = RunClientsAsync(options with { Workload = BenchWorkload.Put }, count, new KeySequence(0, options.Keys), stats, long.MaxValue, abort.Token);
+        while (await Task.WhenAny(clients, Task.Delay(ProgressPeriod, CancellationToken.None)) != clients)
+        {
+            progress.WriteLine($"preload: {stats.Succeeded} of {options.Keys} keys");
+            if (stats.Failed > MaxPreloadErrors)
             {
-                window.Cancel();
+                await abort.CancelAsync();
             }
         }
 
+        await clients;
         cancellationToken.ThrowIfCancellationRequested();
-        BenchStats total = crew.Total();
-        string errors = string.Join(", ", total.Errors.Select(error => $"{error.Key} × {error.Value}"));
-        progress.WriteLine(
-            string.Create(CultureInfo.InvariantCulture, $"preload: {crew.Finished} of {options.Keys} keys written{(errors.Length > 0 ? "; " + errors : "")}"));
-        return total;
+        string errors = string.Join(", ", stats.Errors.Select(error => $"{error.Key} × {error.Value}"));
+        progress.WriteLine($"preload: {stats.Succeeded} of {options.Keys} keys written{(errors.Length > 0 ? "; " + errors : "")}");
+        return stats;
     }
 
-    /// <summary>Runs the workload with one number of clients.</summary>
-    public BenchResult Run(int clients)
+    /// <summary>Warms up, then measures the workload with one number of clients.</summary>
+    public async Task<BenchResult> RunAsync(int count)
     {
-        SharedCounter? sequence = options.Workload == BenchWorkload.Put && options.Keys == 0 ? SharedCounter.Fresh() : null;
-        using var crew = new BenchWorkers(options, clients, _dialer);
-        BenchWindow window = BenchWindow.Begin(options.Warmup, options.Duration);
-        crew.Start(window, sequence);
+        long from = Stopwatch.GetTimestamp() + (long)(options.Warmup.TotalSeconds * Stopwatch.Frequency);
+        long until = from + (long)(options.Duration.TotalSeconds * Stopwatch.Frequency);
+        var stats = new BenchStats(from, until);
+        using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        abort.CancelAfter(options.Warmup + options.Duration + GracePeriod);
+        Task clients = RunClientsAsync(options, count, options.Keys == 0 ? KeySequence.Unused() : null, stats, until, abort.Token);
+
+        await ShowProgressAsync(from, stats, count, "warm-up");
+        (TimeSpan?[] serversBefore, TimeSpan generatorBefore) = SampleCpu();
+        await ShowProgressAsync(until, stats, count, "measuring");
+        (TimeSpan?[] serversAfter, TimeSpan generatorAfter) = SampleCpu();
+        while (await Task.WhenAny(clients, Task.Delay(ProgressPeriod, CancellationToken.None)) != clients)
+        {
+            progress.WriteLine("waiting for the last responses");
+        }
+
+        await clients;
+        cancellationToken.ThrowIfCancellationRequested();
+        (int Pid, TimeSpan? Used)[] servers = [.. options.Pids.Select((pid, i) => (pid, serversAfter[i] - serversBefore[i]))];
+        return new BenchResult(count, options.Duration, stats, servers, generatorAfter - generatorBefore);
+    }
+
+    /// <param name="until">The <see cref="Stopwatch"/> time after which no request is sent.</param>
+    /// <param name="abort">Also cancels outstanding requests.</param>
+    private static async Task RunClientsAsync(BenchOptions options, int count, KeySequence? sequence, BenchStats stats, long until, CancellationToken abort)
+    {
+        BenchConnection[] connections = BenchConnection.Create(options, count);
         try
         {
-            WatchUntil(window.From, crew, clients, "warm-up");
-            TimeSpan?[] serversBefore = ServerCpu();
-            TimeSpan generatorBefore = Environment.CpuUsage.TotalTime;
-
-            WatchUntil(window.Until, crew, clients, "measuring");
-            TimeSpan?[] serversAfter = ServerCpu();
-            TimeSpan generatorAfter = Environment.CpuUsage.TotalTime;
-
-            while (!crew.Wait(ProgressPeriod))
-            {
-                progress.WriteLine("waiting for the last answers");
-            }
-
-            (int Pid, TimeSpan? Used)[] used = [.. options.Pids.Select((pid, i) => (pid, serversAfter[i] - serversBefore[i]))];
-            return new BenchResult(clients, options.Duration, crew.Total(), used, generatorAfter - generatorBefore);
+            await Task.WhenAll(Enumerable.Range(0, count).Select(client => Task.Run(() => RunClientAsync(client), CancellationToken.None)));
         }
         finally
         {
-            window.Cancel();
-            crew.Wait(ProgressPeriod);
+            Array.ForEach(connections, connection => connection.Dispose());
+        }
+
+        async Task RunClientAsync(int client)
+        {
+            var source = new RequestSource(options, client, sequence);
+            while (!abort.IsCancellationRequested && source.Next() is { } request && Stopwatch.GetTimestamp() is var began && began < until)
+            {
+                string? error = await connections[client % connections.Length].SendAsync(request, abort);
+                stats.Record(isWrite: request.Value is not null, began, error);
+                if (error is null)
+                {
+                    source.Acknowledge();
+                }
+            }
         }
     }
 
-    private TimeSpan?[] ServerCpu() => [.. options.Pids.Select(ProcessCpu.Used)];
+    private (TimeSpan?[] Servers, TimeSpan Generator) SampleCpu() => ([.. options.Pids.Select(CpuTime)], Environment.CpuUsage.TotalTime);
 
-    /// <summary>Waits until a point in time, and prints the rate every second.</summary>
-    private void WatchUntil(long timestamp, BenchWorkers crew, int clients, string phase)
+    /// <summary>Prints the rate every second until a <see cref="Stopwatch"/> time, or until the user interrupts the run.</summary>
+    private async Task ShowProgressAsync(long until, BenchStats stats, int clients, string phase)
     {
-        (long finished, long at) = (crew.Finished, Stopwatch.GetTimestamp());
-        while (true)
+        while (!cancellationToken.IsCancellationRequested && Stopwatch.GetTimestamp() is var began && began < until)
         {
-            long now = Stopwatch.GetTimestamp();
-            TimeSpan passed = Stopwatch.GetElapsedTime(at, now);
-            if (passed >= ProgressPeriod)
+            long succeeded = stats.Succeeded;
+            double delayMs = Math.Min(Stopwatch.GetElapsedTime(began, until).TotalMilliseconds, ProgressPeriod.TotalMilliseconds);
+            await Task.Delay((int)Math.Ceiling(delayMs), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (Stopwatch.GetElapsedTime(began) is var elapsed && elapsed > ProgressPeriod / 2)
             {
-                double rate = (crew.Finished - finished) / passed.TotalSeconds;
-                progress.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{clients,5} clients  {phase}  {rate,9:0} ops/s  {crew.Failed} errors"));
-                (finished, at, passed) = (crew.Finished, now, TimeSpan.Zero);
+                double rate = (stats.Succeeded - succeeded) / elapsed.TotalSeconds;
+                progress.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{clients,5} clients  {phase}  {rate,9:0} ops/s  {stats.Failed} errors"));
             }
-
-            TimeSpan left = Stopwatch.GetElapsedTime(now, timestamp);
-            if (left <= TimeSpan.Zero)
-            {
-                return;
-            }
-
-            // Whole milliseconds, rounded up: less than one would not wait at all.
-            TimeSpan nap = left < ProgressPeriod - passed ? left : ProgressPeriod - passed;
-            cancellationToken.WaitHandle.WaitOne((int)Math.Ceiling(nap.TotalMilliseconds));
-            cancellationToken.ThrowIfCancellationRequested();
         }
     }
 }

@@ -1,17 +1,19 @@
+using System.Diagnostics;
+
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>The results of the clients of one thread or connection.</summary>
-/// <remarks>Several threads may count at once. While they run, others may only read <see cref="Finished"/> and <see cref="Failed"/>.</remarks>
-internal sealed class BenchStats
+/// <summary>Counts the responses of one run. It measures from <paramref name="from"/> until <paramref name="until"/>, in <see cref="Stopwatch"/> ticks.</summary>
+/// <remarks>Recording is thread-safe. While clients run, read only <see cref="Succeeded"/> and <see cref="Failed"/>.</remarks>
+internal sealed class BenchStats(long from, long until)
 {
     private readonly Lock _gate = new();
-    private long _finished;
+    private long _succeeded;
     private long _failed;
 
-    /// <summary>Successful requests since the start, warm-up included. For showing progress.</summary>
-    public long Finished => Volatile.Read(ref _finished);
+    /// <summary>Successful requests, including the warm-up.</summary>
+    public long Succeeded => Volatile.Read(ref _succeeded);
 
-    /// <summary>Failed requests since the start, warm-up included.</summary>
+    /// <summary>Failed requests, including the warm-up.</summary>
     public long Failed => Volatile.Read(ref _failed);
 
     /// <summary>Latencies of successful reads that began during the measurement.</summary>
@@ -20,51 +22,75 @@ internal sealed class BenchStats
     /// <summary>Latencies of successful writes that began during the measurement.</summary>
     public LatencyHistogram Writes { get; } = new();
 
-    /// <summary>Successful requests answered during the measurement. The rate is computed from these.</summary>
-    public long AnsweredInTime { get; private set; }
+    /// <summary>Successful requests that ended during the measurement. The rate is computed from these.</summary>
+    public long Operations { get; private set; }
 
-    /// <summary>Failures during the measurement, by kind.</summary>
+    /// <summary>Failed requests that began during the measurement, by label.</summary>
     public SortedDictionary<string, long> Errors { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Whether a request failed because the user is not logged in or lacks a permission.</summary>
+    /// <summary>Whether a request failed because the user is not authenticated or lacks a permission.</summary>
     public bool IsDenied => Errors.Keys.Any(label => label.Split(' ')[0] is "401" or "403" or "Unauthenticated" or "PermissionDenied");
 
-    public void Answered(bool isWrite, long nanoseconds, bool beganInTime, bool endedInTime)
+    /// <summary>Records a request that has just ended.</summary>
+    /// <param name="began">When it was sent.</param>
+    /// <param name="error">Null on success.</param>
+    public void Record(bool isWrite, long began, string? error)
     {
+        long ended = Stopwatch.GetTimestamp();
         lock (_gate)
         {
-            _finished++;
-            AnsweredInTime += endedInTime ? 1 : 0;
-            if (beganInTime)
+            if (error is null)
             {
-                (isWrite ? Writes : Reads).Record(nanoseconds);
-            }
-        }
-    }
+                _succeeded++;
+                Operations += IsMeasured(ended) ? 1 : 0;
+                if (IsMeasured(began))
+                {
+                    (isWrite ? Writes : Reads).Record((long)Stopwatch.GetElapsedTime(began, ended).TotalNanoseconds);
+                }
 
-    public void Error(string label, bool isInTime)
-    {
-        lock (_gate)
-        {
+                return;
+            }
+
             _failed++;
-            if (isInTime)
+            if (IsMeasured(began))
             {
-                Errors[label] = Errors.GetValueOrDefault(label) + 1;
+                Errors[error] = Errors.GetValueOrDefault(error) + 1;
             }
         }
     }
 
-    /// <summary>Adds the results of a thread that has ended.</summary>
-    public void Add(BenchStats other)
+    private bool IsMeasured(long timestamp) => timestamp >= from && timestamp < until;
+}
+
+/// <summary>The result of one run.</summary>
+/// <param name="Measured">How long the measurement took.</param>
+/// <param name="ServerCpu">The CPU time that each server process used; null if it did not run the whole time.</param>
+/// <param name="GeneratorCpu">The CPU time that this process used.</param>
+internal sealed record BenchResult(int Clients, TimeSpan Measured, BenchStats Stats, IReadOnlyList<(int Pid, TimeSpan? Used)> ServerCpu, TimeSpan GeneratorCpu)
+{
+    public double PerSecond => Stats.Operations / Measured.TotalSeconds;
+
+    public long ErrorCount => Stats.Errors.Values.Sum();
+
+    /// <summary>All latencies, reads and writes.</summary>
+    public LatencyHistogram Latencies
     {
-        Reads.Add(other.Reads);
-        Writes.Add(other.Writes);
-        AnsweredInTime += other.AnsweredInTime;
-        _finished += other.Finished;
-        _failed += other.Failed;
-        foreach ((string label, long count) in other.Errors)
+        get
         {
-            Errors[label] = Errors.GetValueOrDefault(label) + count;
+            var all = new LatencyHistogram();
+            all.Add(Stats.Reads);
+            all.Add(Stats.Writes);
+            return all;
         }
     }
+
+    /// <summary>CPU microseconds per operation; null if there was none.</summary>
+    public double? PerOperation(TimeSpan? used) =>
+        used is { } time && Stats.Operations > 0 ? time.TotalMicroseconds / Stats.Operations : null;
+
+    /// <summary>CPU microseconds of all server processes per operation; null if one is unknown.</summary>
+    public double? ServerPerOperation =>
+        ServerCpu.Count > 0 && ServerCpu.All(process => process.Used is not null)
+            ? PerOperation(ServerCpu.Aggregate(TimeSpan.Zero, (sum, process) => sum + process.Used!.Value))
+            : null;
 }

@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Bench;
 /// Counts latencies in buckets that are at most 1/128 of their value wide. So every percentile is at most 0.8 % too high, and the
 /// histogram takes 37 KiB.
 /// </summary>
-/// <remarks>Not thread-safe. Add the histograms of several threads after they have ended.</remarks>
+/// <remarks>Not thread-safe.</remarks>
 internal sealed class LatencyHistogram
 {
     private const int SubBucketBits = 7;

@@ -1,74 +1,64 @@
+using System.Globalization;
+
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Chooses the requests of one client. The same seed gives the same requests.</summary>
-/// <remarks>Not thread-safe.</remarks>
+/// <summary>A read or a write of one key.</summary>
+/// <param name="Value">The value to write; null for a read. It is valid until the source's next request.</param>
+internal readonly record struct BenchRequest(string Key, byte[]? Value);
+
+/// <summary>Chooses the requests of one client. The same seed gives the same requests. Not thread-safe.</summary>
 internal sealed class RequestSource
 {
-    private readonly BenchOptions _options;
-    private readonly RequestTemplate _write;
-    private readonly RequestTemplate _read;
-    private readonly SharedCounter? _sequence;
-    private ulong _state;
-    private long _current = -1;
+    /// <summary>The prefix of all keys of a benchmark.</summary>
+    public const string KeyPrefix = "bench/";
 
-    /// <param name="options">The benchmark.</param>
-    /// <param name="host">The host this client talks to.</param>
-    /// <param name="client">The client's number. It makes clients with the same seed differ.</param>
-    /// <param name="sequence">Gives each key once; null chooses keys at random.</param>
-    public RequestSource(BenchOptions options, string host, int client, SharedCounter? sequence)
+    private readonly BenchOptions _options;
+    private readonly KeySequence? _sequence;
+    private readonly Random _random;
+    private readonly byte[] _value;
+    private long? _pendingKey;
+
+    /// <param name="client">The client's number, so that clients with the same seed differ.</param>
+    /// <param name="sequence">The keys to write once each; null chooses keys at random.</param>
+    public RequestSource(BenchOptions options, int client, KeySequence? sequence)
     {
         _options = options;
         _sequence = sequence;
-        var random = new Random(unchecked((options.Seed * 7919) + client));
-        _state = (ulong)random.NextInt64();
-        _write = RequestTemplate.Build(options.Target, isWrite: true, isStale: false, host, options.ValueBytes, random, options.Authorization);
-        _read = RequestTemplate.Build(options.Target, isWrite: false, options.Workload == BenchWorkload.Stale, host, 0, random, options.Authorization);
+        _random = new Random(unchecked((options.Seed * 7919) + client));
+        _value = new byte[options.Workload is BenchWorkload.Put or BenchWorkload.Mixed ? options.ValueBytes : 0];
+        _random.NextBytes(_value);
     }
 
-    /// <summary>The next request; null if there are no more.</summary>
-    public RequestTemplate? Next()
+    /// <summary>The next request; null if the sequence has ended. A key of the sequence is repeated until <see cref="Acknowledge"/> is called.</summary>
+    public BenchRequest? Next()
     {
-        RequestTemplate template = DrawsWrite() ? _write : _read;
-        if (_sequence is not null)
+        _pendingKey = _sequence is null ? _random.NextInt64(_options.Keys) : _pendingKey ?? _sequence.Take();
+        if (_pendingKey is not { } number)
         {
-            if (_current < 0)
-            {
-                _current = _sequence.Take();
-            }
-
-            if (_current < 0)
-            {
-                return null;
-            }
-
-            template.Patch(_current, NextRandom());
-            return template;
+            return null;
         }
 
-        template.Patch((long)(NextRandom() % (ulong)_options.Keys), NextRandom());
-        return template;
+        // Changing the first bytes is enough to make each value new.
+        _random.NextBytes(_value.AsSpan(0, Math.Min(sizeof(long), _value.Length)));
+        bool isWrite = _options.Workload == BenchWorkload.Put || (_options.Workload == BenchWorkload.Mixed && _random.Next(100) >= _options.ReadPercent);
+        return new BenchRequest(string.Create(CultureInfo.InvariantCulture, $"{KeyPrefix}{number:D18}"), isWrite ? _value : null);
     }
 
-    /// <summary>Marks the last request as done, so that its key is not written again.</summary>
-    public void Succeeded() => _current = -1;
+    /// <summary>Marks the last request as successful.</summary>
+    public void Acknowledge() => _pendingKey = null;
+}
 
-    private bool DrawsWrite() => _options.Workload switch
-    {
-        BenchWorkload.Put => true,
-        BenchWorkload.Get or BenchWorkload.Stale => false,
-        BenchWorkload.Mixed => NextRandom() % 100 >= (ulong)_options.ReadPercent,
-        var other => throw new InvalidOperationException($"workload {other}"),
-    };
+/// <summary>Gives each key number from <paramref name="first"/> up to, but excluding, <paramref name="end"/> to one client. Thread-safe.</summary>
+internal sealed class KeySequence(long first, long end)
+{
+    private long _next = first;
 
-    /// <summary>SplitMix64: fast, and no two seeds share a sequence.</summary>
-    private ulong NextRandom()
-    {
-        unchecked
-        {
-            ulong z = _state += 0x9E3779B97F4A7C15;
-            z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9;
-            z = (z ^ (z >> 27)) * 0x94D049BB133111EB;
-            return z ^ (z >> 31);
-        }
-    }
+    /// <summary>
+    /// Numbers that no earlier run used. They start at the current millisecond times 100,000, so a run would have to write over 100 keys per
+    /// microsecond to reach the next run's. 18 digits are enough until the year 2286.
+    /// </summary>
+    public static KeySequence Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
+
+    /// <summary>The next number; null if there are no more.</summary>
+    public long? Take() => Interlocked.Increment(ref _next) - 1 is var taken && taken < end ? taken : null;
 }

@@ -1,9 +1,10 @@
+using System.Text;
 using System.Text.Json;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Bench;
 
-/// <summary>The load generator over real sockets, with one client per thread (2), and with many on one thread (8).</summary>
+/// <summary>The load generator against an HTTP server, over real sockets.</summary>
 [Trait("Speed", "Slow")]
 public sealed class BenchCommandTests
 {
@@ -118,6 +119,37 @@ public sealed class BenchCommandTests
         Assert.Equal(keys, server.Requests.Where(request => request.Method == "PUT").Select(request => request.Target).Distinct().Count());
     }
 
+    [Theory]
+    [InlineData("put", "raftstore", "PUT", "/v1/kv/bench/000000000000000000", 256)]
+    [InlineData("get", "raftstore", "GET", "/v1/kv/bench/000000000000000000", 0)]
+    [InlineData("stale", "raftstore", "GET", "/v1/kv/bench/000000000000000000?consistency=stale", 0)]
+    [InlineData("put", "null", "PUT", "/", 256)]
+    [InlineData("get", "null", "GET", "/", 0)]
+    public async Task Bench_Workload_SendsItsRequest(string workload, string target, string method, string path, int bodyBytes)
+    {
+        using var server = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
+
+        await RunAsync(0, server, workload, "--target", target, "--clients", "1", "--keys", "1", "--skip-preload");
+
+        ScriptedRequest last = server.Requests[^1];
+        Assert.Equal((method, path, bodyBytes, server.Endpoint.Authority), (last.Method, last.Target, last.Body.Length, last.Headers["Host"]));
+    }
+
+    [Theory]
+    [InlineData("SSH-2.0-OpenSSH_9.2\r\n\r\n", 0, "malformed answer")]
+    [InlineData("HTTP/1.1 200 OK\r\nX: ", 100_000, "malformed answer")]
+    [InlineData("HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n", 10, "connection closed")]
+    [InlineData("HTTP/1.1 500 Error\r\nContent-Length: 99999999999\r\n\r\n", 2000, "500")]
+    public async Task Bench_HostileResponse_IsCountedAsAnError(string start, int padding, string label)
+    {
+        Reply reply = Reply.Close with { Bytes = Encoding.ASCII.GetBytes(start + new string('x', padding)) };
+        using var server = new ScriptedServer(_ => reply);
+
+        JsonElement json = await RunAsync(4, server, "put", "--target", "null", "--clients", "1");
+
+        Assert.Contains(label, json.GetProperty("runs")[0].GetProperty("errors").EnumerateObject().Select(error => error.Name));
+    }
+
     [Fact]
     public async Task Bench_Mixed_ReportsReadsAndWritesApart()
     {
@@ -185,6 +217,7 @@ public sealed class BenchCommandTests
     [InlineData("mixed --reads 101")]
     [InlineData("put --target consul")]
     [InlineData("put --pids 0")]
+    [InlineData("put --pids 2147483647")]
     [InlineData("put --threads 0")]
     public async Task Bench_InvalidOption_ExitsWith2(string line)
     {
