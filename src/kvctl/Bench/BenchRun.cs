@@ -37,7 +37,8 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         var stats = new BenchStats(from: 0, until: long.MaxValue);
         using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         int count = (int)Math.Min(PreloadClients, options.Keys);
-        Task clients = RunClientsAsync(options with { Workload = BenchWorkload.Put }, count, new KeySequence(0, options.Keys), stats, long.MaxValue, abort.Token);
+        var keys = new KeySequence(0, options.Keys);
+        Task clients = RunClientsAsync(options with { Workload = BenchWorkload.Put }, count, keys, stats, until: long.MaxValue, abort.Token);
         while (await Task.WhenAny(clients, Task.Delay(ProgressPeriod, CancellationToken.None)) != clients)
         {
             progress.WriteLine($"preload: {stats.Succeeded} of {options.Keys} keys");

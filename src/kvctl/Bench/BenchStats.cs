@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Counts the responses of one run. It measures from <paramref name="from"/> until <paramref name="until"/>, in <see cref="Stopwatch"/> ticks.</summary>
+/// <summary>Counts the responses of a run, measured from <paramref name="from"/> until <paramref name="until"/>, in <see cref="Stopwatch"/> ticks.</summary>
 /// <remarks>Recording is thread-safe. While clients run, read only <see cref="Succeeded"/> and <see cref="Failed"/>.</remarks>
 internal sealed class BenchStats(long from, long until)
 {

@@ -108,7 +108,8 @@ internal static class LeaseCommand
             }
             else
             {
-                Tables.Print(session.Io, ["id", "ttl", "remaining"], leases.Select(lease => new[] { Text(lease.Id), Words(lease.Ttl), Words(lease.Remaining!.Value) }));
+                Tables.Print(session.Io, ["id", "ttl", "remaining"],
+                    leases.Select(lease => new[] { Text(lease.Id), Words(lease.Ttl), Words(lease.Remaining!.Value) }));
             }
 
             return ExitCode.Ok;

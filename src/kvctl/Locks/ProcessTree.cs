@@ -8,6 +8,9 @@ namespace RaftStore.Kvctl.Locks;
 /// process group would do the same, but would cut the program off from the terminal. Without <c>/proc</c>, it only knows the program itself.</summary>
 internal sealed partial class ProcessTree(Process root)
 {
+    private const int SigKill = 9;
+    private const int SigTerm = 15;
+
     private readonly Lock _gate = new();
 
     /// <summary>With the time of its start, an id cannot be mistaken for a later process.</summary>
@@ -19,15 +22,27 @@ internal sealed partial class ProcessTree(Process root)
     /// <summary>Remembers those that run now.</summary>
     public void NoteChildren() => FindRunning();
 
-    /// <summary>Asks all of them to end (SIGTERM).</summary>
-    public void Terminate() => FindRunning().ForEach(id => _ = Signal(id, 15));
+    /// <summary>Sends SIGTERM to every process. Windows has no such signal, so there they are killed.</summary>
+    public void Terminate()
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            Kill();
+            return;
+        }
+
+        FindRunning().ForEach(id => _ = Signal(id, SigTerm));
+    }
 
     /// <summary>Ends all of them (SIGKILL).</summary>
     public void Kill()
     {
         List<int> running = FindRunning();
         root.Kill(entireProcessTree: true);
-        running.ForEach(id => _ = Signal(id, 9));
+        if (!OperatingSystem.IsWindows())
+        {
+            running.ForEach(id => _ = Signal(id, SigKill));
+        }
     }
 
     private static Entry? Read(string directory)

@@ -47,7 +47,11 @@ internal static class TlsFiles
             {
                 X509Certificate2Collection chain = [];
                 chain.ImportFromPemFile(certificate);
-                return SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(certificate, key), [.. chain.Skip(1)], offline: true);
+                X509Certificate2 own = X509Certificate2.CreateFromPemFile(certificate, key);
+
+                // Windows' TLS stack cannot use a key that exists only in memory.
+                own = OperatingSystem.IsWindows() ? X509CertificateLoader.LoadPkcs12(own.Export(X509ContentType.Pkcs12), password: null) : own;
+                return SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true);
             });
         }
 

@@ -1,72 +1,55 @@
 using System.Text;
+using Spectre.Console;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Prints tables for people: the columns fit the terminal, and words stay whole.</summary>
+/// <summary>Prints tables. Spectre.Console fits them to a terminal; a file or a pipe gets every column, and one line per row.</summary>
 internal static class Tables
 {
+    private const string Indent = "  ";
     private const string Gap = "   ";
 
-    /// <summary>Prints a table. In a file or a pipe, it always has every column, and one line per row.</summary>
-    /// <param name="io">Where it goes, and how wide that is.</param>
-    /// <param name="headings">The names of the columns.</param>
-    /// <param name="rows">A cell for each column.</param>
-    /// <param name="expendable">The columns that a narrow terminal can do without, the least useful first.</param>
-    public static void Print(CommandIo io, IReadOnlyList<string> headings, IEnumerable<string[]> rows, params ReadOnlySpan<string> expendable)
+    /// <param name="rows">A cell for each heading. Cells are data: control characters are escaped, and brackets are not markup.</param>
+    /// <param name="optional">The headings of the columns that a narrow terminal drops, the least useful first.</param>
+    public static void Print(CommandIo io, IReadOnlyList<string> headings, IEnumerable<string[]> rows, params ReadOnlySpan<string> optional)
     {
         string[][] cells = [[.. headings], .. rows.Select(row => row.Select(cell => Escape.Line(cell)).ToArray())];
-        int[] widths = [.. headings.Select((_, column) => cells.Max(row => row[column].Length))];
-        List<int> shown = [.. Enumerable.Range(0, headings.Count)];
-        int maxWidth = io.IsOutputTerminal ? io.TerminalWidth() : int.MaxValue;
-        foreach (string heading in expendable)
-        {
-            if (TotalOf(shown, widths) <= maxWidth)
-            {
-                break;
-            }
+        IEnumerable<string> lines = io.IsOutputTerminal ? Fit(cells, optional, io.TerminalWidth()) : Align(cells);
+        io.Output.Write(Encoding.UTF8.GetBytes(string.Concat(lines.Select(line => line.TrimEnd() + "\n"))));
+    }
 
-            shown.RemoveAll(column => headings[column] == heading);
+    private static IEnumerable<string> Align(string[][] cells)
+    {
+        int[] widths = [.. cells[0].Select((_, column) => cells.Max(row => row[column].Length))];
+        string[][] lines = [cells[0], [.. widths.Select(width => new string('─', width))], .. cells.Skip(1)];
+        return lines.Select(row => Indent + string.Join(Gap, widths.Select((width, column) => row[column].PadRight(width))));
+    }
+
+    private static IEnumerable<string> Fit(string[][] cells, ReadOnlySpan<string> optional, int terminalWidth)
+    {
+        int[] widths = [.. cells[0].Select((_, column) => cells.Max(row => row[column].GetCellWidth()))];
+        List<int> shown = [.. Enumerable.Range(0, widths.Length)];
+        int TableWidth() => Indent.Length + shown.Sum(column => widths[column] + Gap.Length) - Gap.Length;
+        foreach (string heading in optional)
+        {
+            shown.RemoveAll(column => cells[0][column] == heading && TableWidth() > terminalWidth);
         }
 
-        Wrap(cells, widths, shown, maxWidth);
-        var text = new StringBuilder();
-        AppendRow(text, cells[0], widths, shown);
-        text.Append("  ").AppendJoin(Gap, shown.Select(column => new string('─', widths[column]))).Append('\n');
+        // Only the widest column wraps, and only between words: a long line is better than half an address.
+        int widest = shown.MaxBy(column => widths[column]);
+        int minWidth = TableWidth() - widths[widest] + cells.SelectMany(row => row[widest].Split(' ')).Max(word => word.GetCellWidth());
+        var table = new Table { Border = TableBorder.Simple };
+        shown.ForEach(column => table.AddColumn(new TableColumn(new Text(cells[0][column])) { NoWrap = column != widest }));
         foreach (string[] row in cells.Skip(1))
         {
-            AppendRow(text, row, widths, shown);
+            table.AddRow(shown.Select(column => new Text(row[column])));
         }
 
-        io.Output.Write(Encoding.UTF8.GetBytes(text.ToString()));
-    }
+        IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings { Ansi = AnsiSupport.No, Out = new AnsiConsoleOutput(TextWriter.Null) });
+        console.Profile.Height = cells.Length;
 
-    private static int TotalOf(List<int> shown, int[] widths) => 2 + shown.Sum(column => widths[column]) + ((shown.Count - 1) * Gap.Length);
-
-    /// <summary>Breaks the widest column between its words, if the table fits then; a longer line is better than half a word.</summary>
-    private static void Wrap(string[][] cells, int[] widths, List<int> shown, int maxWidth)
-    {
-        int excess = TotalOf(shown, widths) - maxWidth;
-        int widest = shown.MaxBy(column => widths[column]);
-        int width = widths[widest] - excess;
-        if (excess <= 0 || cells.Any(row => row[widest].Split(' ').Any(word => word.Length > width)))
-        {
-            return;
-        }
-
-        widths[widest] = width;
-        foreach (string[] row in cells)
-        {
-            row[widest] = Words.Wrap(row[widest], width);
-        }
-    }
-
-    private static void AppendRow(StringBuilder text, string[] row, int[] widths, List<int> shown)
-    {
-        string[][] lines = [.. shown.Select(column => row[column].Split('\n'))];
-        for (int line = 0; line < lines.Max(cell => cell.Length); line++)
-        {
-            string whole = "  " + string.Join(Gap, lines.Select((cell, i) => (line < cell.Length ? cell[line] : "").PadRight(widths[shown[i]])));
-            text.Append(whole.TrimEnd()).Append('\n');
-        }
+        // The border adds a blank margin on the right, and blank lines above and below. They are not printed.
+        console.Profile.Width = Math.Max(terminalWidth, minWidth) + Indent.Length;
+        return string.Concat(table.GetSegments(console).Select(segment => segment.Text)).Split('\n').Where(line => !string.IsNullOrWhiteSpace(line));
     }
 }

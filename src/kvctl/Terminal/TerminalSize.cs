@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Asks the terminal for its size. <see cref="Console.WindowWidth"/> would also switch the terminal's keypad mode.</summary>
+/// <summary>The size of the terminal. On Linux it avoids <see cref="Console.WindowWidth"/>, which also switches the terminal's keypad mode.</summary>
 internal static partial class TerminalSize
 {
     /// <summary>Linux's TIOCGWINSZ.</summary>
@@ -14,14 +14,16 @@ internal static partial class TerminalSize
     {
         if (!OperatingSystem.IsLinux())
         {
-            return null;
+            // ioctl is variadic, so P/Invoke cannot call it on Apple's arm64.
+            bool isRedirected = file == 1 ? Console.IsOutputRedirected : Console.IsErrorRedirected;
+            return !isRedirected && Console.WindowWidth is > 0 and var width ? width : null;
         }
 
         // Rows, columns, and two sizes in pixels.
         ushort* size = stackalloc ushort[4];
-        return Control(file, GetWindowSize, size) == 0 && size[1] > 0 ? size[1] : null;
+        return Ioctl(file, GetWindowSize, size) == 0 && size[1] > 0 ? size[1] : null;
     }
 
     [LibraryImport("libc", EntryPoint = "ioctl")]
-    private static unsafe partial int Control(int file, nuint request, ushort* size);
+    private static unsafe partial int Ioctl(int file, nuint request, ushort* size);
 }

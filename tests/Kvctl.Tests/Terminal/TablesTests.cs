@@ -7,16 +7,16 @@ public sealed class TablesTests
 {
     [Fact]
     public void Print_WideTerminal_ShowsEveryColumn()
-        => Assert.Equal(["  name   lag   health", "  ────   ───   ───────", "  n1     12    healthy"],
+        => Assert.Equal(["  name   lag   health", " ──────────────────────", "  n1     12    healthy"],
             Print(80, ["name", "lag", "health"], [["n1", "12", "healthy"]], "lag"));
 
     [Fact]
-    public void Print_NarrowTerminal_DropsExpendableColumns()
-        => Assert.Equal(["  name   health", "  ────   ───────", "  n1     healthy"], Print(20, ["name", "lag", "health"], [["n1", "12", "healthy"]], "lag"));
+    public void Print_NarrowTerminal_DropsOptionalColumns()
+        => Assert.Equal(["  name   health", " ────────────────", "  n1     healthy"], Print(20, ["name", "lag", "health"], [["n1", "12", "healthy"]], "lag"));
 
     [Fact]
     public void Print_LongSentence_WrapsBetweenWords()
-        => Assert.Equal(["  node   faults", "  ────   ───────────", "  n1     refused the", "         connection"],
+        => Assert.Equal(["  node   faults", " ────────────────────", "  n1     refused the", "         connection"],
             Print(20, ["node", "faults"], [["n1", "refused the connection"]]));
 
     [Fact]
@@ -27,7 +27,20 @@ public sealed class TablesTests
     public void Print_Pipe_KeepsEveryColumnOnOneLine()
         => Assert.Contains($"  n1     {new string('x', 300)}   y", Print(null, ["node", "a", "b"], [["n1", new string('x', 300), "y"]], "a", "b"));
 
-    private static string[] Print(int? terminalWidth, string[] headings, string[][] rows, params string[] expendable)
+    [Fact]
+    public void Print_Pipe_IsPlainText()
+        => Assert.Equal(["  name   lag   health", "  ────   ───   ───────", "  n1     12    healthy"],
+            Print(null, ["name", "lag", "health"], [["n1", "12", "healthy"]], "lag"));
+
+    [Fact]
+    public void Print_MarkupAndControlCharacters_AreShownAsText()
+        => Assert.Contains("  [red]x[/] [ :star:   \\u{1b}[2J\\n", Print(80, ["[a", "b]"], [["[red]x[/] [ :star:", "\e[2J\n"]]));
+
+    [Fact]
+    public void Print_WideCharacters_StayAligned()
+        => Assert.Equal(["  日本語   1", "  abc      2"], Print(80, ["name", "n"], [["日本語", "1"], ["abc", "2"]])[2..]);
+
+    private static string[] Print(int? terminalWidth, string[] headings, string[][] rows, params string[] optional)
     {
         var output = new MemoryStream();
         var io = new CommandIo
@@ -38,7 +51,7 @@ public sealed class TablesTests
             IsOutputTerminal = terminalWidth is not null,
             TerminalWidth = () => terminalWidth ?? 0,
         };
-        Tables.Print(io, headings, rows, expendable);
+        Tables.Print(io, headings, rows, optional);
         return Encoding.UTF8.GetString(output.ToArray()).TrimEnd('\n').Split('\n');
     }
 }
