@@ -67,7 +67,7 @@ internal static class CommandRunner
         {
             return await ParseAndRunAsync(args, io, cancellationToken);
         }
-        catch (OutputException e) when (e.IsUnwanted)
+        catch (OutputException e) when (e.IsBrokenPipe)
         {
             return ExitCode.Ok;
         }
@@ -95,10 +95,10 @@ internal static class CommandRunner
             ResponseFileTokenReplacer = null,
         });
 
-        if (ParseProblem.Of(parsed) is { } problem)
+        if (ParseErrors.Of(parsed) is { } problem)
         {
             io.Note(problem);
-            io.Say($"Try: {(ParseProblem.IsBeforeCommand(parsed) ? "kvctl" : parsed.CommandResult.Command.FullName())} --help");
+            io.Say($"Try: {(ParseErrors.IsBeforeCommand(parsed) ? "kvctl" : parsed.CommandResult.Command.FullName())} --help");
             return ExitCode.Usage;
         }
 

@@ -33,7 +33,7 @@ public sealed class UsageTests
     [InlineData("settings quotaBytes=1GiB", "use kvctl settings set quotaBytes=1GiB")]
     [InlineData("member add n4", "--peer is missing")]
     [InlineData("member add n4 --peer", "--peer needs a value")]
-    [InlineData("member update n1", "Give --peer, --client or both")]
+    [InlineData("member update n1", "give --peer, --client or both")]
     [InlineData("chaos partition 1", "give at least 2 GROUPs")]
     [InlineData("bench put --pids 2147483647", "there is no process 2147483647")]
     [InlineData("snapshot save /tmp", "'/tmp' is a directory")]

@@ -26,12 +26,12 @@ internal static class MemberCommand
     /// <summary><c>transfer NODE</c>.</summary>
     public static Command CreateTransfer()
     {
-        var to = new Argument<string?>("NODE") { Description = "The next leader. Default: the voter that is best prepared.", Arity = ArgumentArity.ZeroOrOne };
-        var command = new Command("transfer", "Hands leadership to another voter.") { to };
+        var to = new Argument<string?>("NODE") { Description = "The next leader. Default: the most up-to-date voter.", Arity = ArgumentArity.ZeroOrOne };
+        var command = new Command("transfer", "Transfers leadership to another voter.") { to };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string leader = await session.Client.Members.TransferAsync(session.Parsed.GetValue(to), cancellationToken);
-            Say(session, "leader", leader, $"{leader} is the leader");
+            PrintResult(session, "leader", leader, $"{leader} is the leader");
             return ExitCode.Ok;
         });
         return command;
@@ -42,7 +42,7 @@ internal static class MemberCommand
         var command = new Command("list", "Lists the members, their addresses and how far each lags behind.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            Print(session, await AskAsync(session, cancellationToken));
+            Print(session, await GetClusterAsync(session, cancellationToken));
             return ExitCode.Ok;
         });
         return command;
@@ -53,10 +53,10 @@ internal static class MemberCommand
         var name = new Argument<string>("NAME") { Description = "The new member's name." };
         Option<string> peer = Peer();
         var client = new Option<string?>("--client") { Description = "The URL that clients will use.", HelpName = "URL" };
-        var learner = new Option<bool>("--learner") { Description = "Give it no vote until you run member promote." };
-        Option<bool> force = Force("Add it even if no node, or another one, answers at --peer.");
+        var learner = new Option<bool>("--learner") { Description = "Keep it a learner until you run member promote." };
+        Option<bool> force = Force("Add it even if no node, or another one, responds at --peer.");
         var command = new Command("add",
-            "Adds a running node. It gets a vote once it has caught up. You rarely need this: a node started with --join adds itself.")
+            "Adds a running node. It becomes a voter once it has caught up. You rarely need this: a node started with --join adds itself.")
         {
             name, peer, client, learner, force,
         };
@@ -65,7 +65,7 @@ internal static class MemberCommand
             string added = session.Parsed.GetValue(name)!;
             string id = await session.Client.Members.AddAsync(added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(client),
                 !session.Parsed.GetValue(learner), session.Parsed.GetValue(force), cancellationToken);
-            Say(session, "id", id, $"{added} (id {id}) was added");
+            PrintResult(session, "id", id, $"{added} (id {id}) was added");
             return ExitCode.Ok;
         });
         return command;
@@ -74,11 +74,11 @@ internal static class MemberCommand
     private static Command CreatePromote()
     {
         Argument<string> member = Member();
-        var command = new Command("promote", "Gives a learner a vote, once it has caught up.") { member };
+        var command = new Command("promote", "Promotes a learner that has caught up to a voter.") { member };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string id = await session.Client.Members.PromoteAsync(session.Parsed.GetValue(member)!, cancellationToken);
-            Say(session, "id", id, $"{session.Parsed.GetValue(member)} has a vote");
+            PrintResult(session, "id", id, $"{session.Parsed.GetValue(member)} has a vote");
             return ExitCode.Ok;
         });
         return command;
@@ -89,7 +89,7 @@ internal static class MemberCommand
         Argument<string> member = Member();
         var peer = new Option<string?>("--peer") { Description = "The address that other members dial.", HelpName = "HOST:PORT" };
         var client = new Option<string?>("--client") { Description = "The URL that clients use.", HelpName = "URL" };
-        Option<bool> force = Force("Change it even if another node answers at --peer.");
+        Option<bool> force = Force("Change it even if another node responds at --peer.");
         var command = new Command("update",
             "Changes a member's addresses. Only needed while it is down: a node that restarts with new addresses updates them itself.") { member,
             peer, client, force };
@@ -97,12 +97,12 @@ internal static class MemberCommand
         {
             if (session.Parsed.GetValue(peer) is null && session.Parsed.GetValue(client) is null)
             {
-                throw new UsageException("what is the new address? Give --peer, --client or both");
+                throw new UsageException("the new address is missing; give --peer, --client or both");
             }
 
             string id = await session.Client.Members.UpdateAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(peer),
                 session.Parsed.GetValue(client), session.Parsed.GetValue(force), cancellationToken);
-            Say(session, "id", id, $"{session.Parsed.GetValue(member)} was changed");
+            PrintResult(session, "id", id, $"{session.Parsed.GetValue(member)} was changed");
             return ExitCode.Ok;
         });
         return command;
@@ -116,7 +116,7 @@ internal static class MemberCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string id = await session.Client.Members.RemoveAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
-            Say(session, "id", id, $"{session.Parsed.GetValue(member)} was removed");
+            PrintResult(session, "id", id, $"{session.Parsed.GetValue(member)} was removed");
             return ExitCode.Ok;
         });
         return command;
@@ -127,7 +127,7 @@ internal static class MemberCommand
         Argument<string> member = Member();
         var name = new Option<string?>("--name") { Description = "The new member's name. Default: the old one's.", HelpName = "NAME" };
         Option<string> peer = Peer();
-        Option<bool> force = Force("Replace it even if it is alive, or if a third node answers at --peer.");
+        Option<bool> force = Force("Replace it even if it is alive, or if a third node responds at --peer.");
         var command = new Command("replace",
             "Replaces a dead member with a new one, in one step. Then start the new one with raftstore --join.") { member, name, peer, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
@@ -136,9 +136,9 @@ internal static class MemberCommand
             string added = session.Parsed.GetValue(name) ?? old;
             string id = await session.Client.Members.ReplaceAsync(old, added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(force),
                 cancellationToken);
-            Say(session, "id", id, $"{added} (id {id}) will replace {old}. Start it with an empty data directory:\n"
+            PrintResult(session, "id", id, $"{added} (id {id}) will replace {old}. Start it with an empty data directory:\n"
                 + $"  raftstore --name {added} --data DIRECTORY --listen http://HOST:PORT --peer-listen {session.Parsed.GetValue(peer)} "
-                + $"--join {await FindDoorAsync(session, old, added, cancellationToken)}"
+                + $"--join {await FindJoinAddressAsync(session, old, added, cancellationToken)}"
                 + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
             return ExitCode.Ok;
         });
@@ -146,40 +146,40 @@ internal static class MemberCommand
     }
 
     /// <summary>The client address of a healthy member that stays, for the new node's <c>--join</c>.</summary>
-    private static async Task<string> FindDoorAsync(Session session, string old, string added, CancellationToken cancellationToken)
+    private static async Task<string> FindJoinAddressAsync(Session session, string old, string added, CancellationToken cancellationToken)
     {
         try
         {
             ClusterStatus cluster = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
             ClusterMember? staying = cluster.Members.FirstOrDefault(member =>
                 member is { Healthy: true, Client.Length: > 0 } && member.Id != old && member.Name != old && member.Name != added);
-            return staying?.Client ?? Usual();
+            return staying?.Client ?? FirstEndpoint();
         }
         catch (RaftStoreException)
         {
-            // The change is done. Without an answer, the hint names the usual address.
-            return Usual();
+            // The change is done. Without a response, the hint names the first endpoint.
+            return FirstEndpoint();
         }
 
-        string Usual() => session.Endpoints[0].GetLeftPart(UriPartial.Authority);
+        string FirstEndpoint() => session.Endpoints[0].GetLeftPart(UriPartial.Authority);
     }
 
-    /// <summary>Asks for the members. A node that is cut off knows no leader, so the others are asked too.</summary>
-    private static async Task<ClusterStatus> AskAsync(Session session, CancellationToken cancellationToken)
+    /// <summary>Gets the members. A partitioned node knows no leader, so the other endpoints are tried too.</summary>
+    private static async Task<ClusterStatus> GetClusterAsync(Session session, CancellationToken cancellationToken)
     {
         ClusterStatus first = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
-        foreach (Uri endpoint in IsLeadersWord(first) ? [] : session.Endpoints)
+        foreach (Uri endpoint in IsFromLeader(first) ? [] : session.Endpoints)
         {
             try
             {
-                if (await session.Client.ClusterAsync(endpoint, cancellationToken) is var other && IsLeadersWord(other))
+                if (await session.Client.ClusterAsync(endpoint, cancellationToken) is var other && IsFromLeader(other))
                 {
                     return other;
                 }
             }
             catch (RaftStoreException)
             {
-                // Ask the next one.
+                // Try the next endpoint.
             }
         }
 
@@ -190,9 +190,9 @@ internal static class MemberCommand
 
     private static Option<string> Peer() => new("--peer") { Description = "The address that others will dial.", HelpName = "HOST:PORT", Required = true };
 
-    private static Option<bool> Force(string meaning) => new("--force") { Description = meaning };
+    private static Option<bool> Force(string description) => new("--force") { Description = description };
 
-    private static void Say(Session session, string name, string value, string text)
+    private static void PrintResult(Session session, string name, string value, string text)
         => session.Print((session.IsJson ? Json.Write(json => json.WriteString(name, value)) : text) + "\n");
 
     private static void Print(Session session, ClusterStatus cluster)
@@ -203,8 +203,8 @@ internal static class MemberCommand
             return;
         }
 
-        // Only the leader knows who is healthy. If there is no leader, another node has answered.
-        bool isLeadersWord = IsLeadersWord(cluster);
+        // Only the leader knows who is healthy. If there is no leader, another node has responded.
+        bool isFromLeader = IsFromLeader(cluster);
 
         // A replacement has the name of the member that it replaces, until it has a vote.
         string? leader = cluster.Members.Where(member => member.Name == cluster.Leader).MaxBy(member => member.Role == "voter")?.Id;
@@ -218,16 +218,16 @@ internal static class MemberCommand
             member.Client?.Replace("http://", "", StringComparison.Ordinal) ?? "",
             member.Healthy == true ? member.MatchIndex?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
             member.Healthy == true ? member.Lag?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
-            isLeadersWord ? HealthOf(member) : "unknown",
+            isFromLeader ? HealthOf(member) : "unknown",
         }), "match", "lag", "id", "client");
-        if (!isLeadersWord)
+        if (!isFromLeader)
         {
-            session.Note("no leader answers, and only a leader knows who is healthy; kvctl status asks every node itself");
+            session.Note("no leader responds, and only a leader knows who is healthy; kvctl status asks every node itself");
         }
     }
 
-    /// <summary>A leader counts itself as healthy.</summary>
-    private static bool IsLeadersWord(ClusterStatus cluster) => cluster.Members.Any(member => member.Healthy == true);
+    /// <summary>Only the leader's response has a healthy member: at least the leader itself.</summary>
+    private static bool IsFromLeader(ClusterStatus cluster) => cluster.Members.Any(member => member.Healthy == true);
 
     private static string HealthOf(ClusterMember member) => member switch
     {
@@ -241,7 +241,7 @@ internal static class MemberCommand
 
     private static void Write(Utf8JsonWriter json, ClusterStatus cluster)
     {
-        bool isLeadersWord = IsLeadersWord(cluster);
+        bool isFromLeader = IsFromLeader(cluster);
         json.WriteString("leader", cluster.Leader);
         json.WriteStartArray("members");
         foreach (ClusterMember member in cluster.Members)
@@ -252,7 +252,7 @@ internal static class MemberCommand
             json.WriteString("role", member.Role);
             json.WriteString("peer", member.Peer);
             json.WriteString("client", member.Client);
-            if (isLeadersWord)
+            if (isFromLeader)
             {
                 json.WriteBoolean("healthy", member.Healthy == true);
             }

@@ -11,9 +11,9 @@ namespace RaftStore.Kvctl.Admin;
 internal static class MemberRepairCommand
 {
     /// <summary>If no node can report progress for this long, the command gives up. The repair itself continues.</summary>
-    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(60);
 
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
 
     public static Command Create()
     {
@@ -36,13 +36,13 @@ internal static class MemberRepairCommand
     private static async Task<int> RunAsync(Session session, string member, bool trusts, CancellationToken cancellationToken)
     {
         RepairProgress? last = null;
-        long heardMs = Environment.TickCount64;
+        long lastResponseMs = Environment.TickCount64;
         while (last is not { IsDone: true })
         {
             try
             {
                 RepairProgress now = await session.Client.Members.RepairAsync(member, trusts, cancellationToken);
-                heardMs = Environment.TickCount64;
+                lastResponseMs = Environment.TickCount64;
                 if (!now.IsDone && (now.Stage != last?.Stage || now.ReceivedBytes != last.ReceivedBytes))
                 {
                     session.Note($"{member}: {Describe(now)}");
@@ -56,9 +56,9 @@ internal static class MemberRepairCommand
                 last = last with { Stage = "done" };
             }
             catch (RaftStoreException failure) when (last is not null && failure.Status is (null or >= 500)
-                && Environment.TickCount64 - heardMs < MaxSilence.TotalMilliseconds)
+                && Environment.TickCount64 - lastResponseMs < ProgressTimeout.TotalMilliseconds)
             {
-                await Task.Delay(Pause, cancellationToken);
+                await Task.Delay(RetryDelay, cancellationToken);
             }
         }
 

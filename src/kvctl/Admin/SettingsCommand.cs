@@ -58,7 +58,7 @@ internal static class SettingsCommand
         return changes;
     }
 
-    /// <exception cref="UsageException">The unit is one of those that mean 1000 to some and 1024 to others.</exception>
+    /// <exception cref="UsageException">The unit is ambiguous, such as MB.</exception>
     private static string ToBytes(string value)
     {
         string unit = value[value.TakeWhile(char.IsAsciiDigit).Count()..];

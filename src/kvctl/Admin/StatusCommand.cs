@@ -8,18 +8,18 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>status</c>: a table of all members, from what each says about itself and what the leader says about it.</summary>
+/// <summary><c>status</c>: a table of all members, from each member's own status and the leader's view of it.</summary>
 internal static class StatusCommand
 {
     private static readonly string[] Headings =
         ["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "health"];
 
-    /// <summary>The columns that a narrow terminal does without, the first one first.</summary>
-    private static readonly string[] Expendable = ["state hash", "applied", "leader", "term", "commit", "revision", "keys", "address", "lag"];
+    /// <summary>The columns that a narrow terminal drops, in this order.</summary>
+    private static readonly string[] OptionalColumns = ["state hash", "applied", "leader", "term", "commit", "revision", "keys", "address", "lag"];
 
     public static Command Create()
     {
-        var command = new Command("status", "Shows every member: who leads, who lags, who does not answer, and where the memory is. A narrow terminal gets "
+        var command = new Command("status", "Shows the role, lag and health of every member, and the memory use. A narrow terminal gets "
             + "fewer columns; -o json has everything. Exits with 4 if there is no leader.");
         command.SetAction(isWrite: false, RunAsync);
         return command;
@@ -28,9 +28,9 @@ internal static class StatusCommand
     private static async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
     {
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
-        if (!view.IsAnyoneThere && !session.IsJson)
+        if (!view.HasReachableNode && !session.IsJson)
         {
-            session.Note("status: " + view.DescribeAbsence(session));
+            session.Note("status: " + view.DescribeUnreachable(session));
             return ExitCode.Unavailable;
         }
 
@@ -41,24 +41,24 @@ internal static class StatusCommand
         else
         {
             session.Print(view.Headline + "\n");
-            Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view)), Expendable);
+            Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view)), OptionalColumns);
             PrintMemory(session, view);
         }
 
         if (view.Rows.FirstOrDefault(row => row.Status?.Quota is { Alarm: true }) is { } full)
         {
             session.Note(full.Status!.Quota!.ReadOnly
-                ? "the cluster is read-only. If the store is full, make room; then run kvctl settings set readOnly=0"
+                ? "the cluster is read-only. If the store is full, delete keys; then run kvctl settings set readOnly=0"
                 : $"the store is full or nearly full on {full.Name}: delete keys, or raise --max-memory of the smallest voter (and quotaBytes, if you set it)");
         }
 
-        int code = Judge(session, view);
-        if (view.Strangers.Count == 0)
+        int code = Diagnose(session, view);
+        if (view.ForeignNodes.Count == 0)
         {
             return code;
         }
 
-        session.Note($"{ClusterView.Describe(view.Strangers)}. Correct the endpoints"
+        session.Note($"{ClusterView.Describe(view.ForeignNodes)}. Correct the endpoints"
             + (session.ClusterId is null ? ", or say which cluster you mean with --cluster-id" : ""));
         return code == ExitCode.Ok && session.ClusterId is null ? ExitCode.Usage : code;
     }
@@ -80,13 +80,13 @@ internal static class StatusCommand
         static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
     }
 
-    private static int Judge(Session session, ClusterView view)
+    private static int Diagnose(Session session, ClusterView view)
     {
-        if (view.Rows.FirstOrDefault(row => row.Status is { Phase: "quarantined" }) is { } wrong)
+        if (view.Rows.FirstOrDefault(row => row.Status is { Phase: "quarantined" }) is { } quarantined)
         {
             session.Note(
-                $"{wrong.Name} is quarantined, because its state differs from the others': keep a copy of its data directory, report this, and run "
-                + $"kvctl member repair {wrong.Name}");
+                $"{quarantined.Name} is quarantined, because its state differs from the others': keep a copy of its data directory, report this, and run "
+                + $"kvctl member repair {quarantined.Name}");
             return ExitCode.CheckFailed;
         }
 
@@ -100,13 +100,13 @@ internal static class StatusCommand
 
         if (view.Leader is not { Length: > 0 })
         {
-            session.Note("there is no leader: the cluster answers only stale reads (--consistency stale)");
+            session.Note("there is no leader: the cluster serves only stale reads (--consistency stale)");
             return ExitCode.Unavailable;
         }
 
         if (!view.HasReachableLeader)
         {
-            session.Note($"the leader {view.Leader} does not answer; if a majority of the voters is up, they elect another one within seconds");
+            session.Note($"the leader {view.Leader} does not respond; if a majority of the voters is up, they elect another one within seconds");
             return ExitCode.Unavailable;
         }
 
@@ -181,12 +181,12 @@ internal static class StatusCommand
         }
 
         json.WriteEndArray();
-        if (view.Strangers.Count > 0)
+        if (view.ForeignNodes.Count > 0)
         {
             json.WriteStartObject("otherClusters");
-            foreach (ForeignNode stranger in view.Strangers)
+            foreach (ForeignNode node in view.ForeignNodes)
             {
-                json.WriteString(stranger.Address, stranger.ClusterId);
+                json.WriteString(node.Address, node.ClusterId);
             }
 
             json.WriteEndObject();

@@ -8,7 +8,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>top</c>: shows the load of every member, again and again.</summary>
+/// <summary><c>top</c>: shows the load of every member, and refreshes it.</summary>
 internal static class TopCommand
 {
     /// <summary>Moves the terminal's cursor to the top left, and clears what is below.</summary>
@@ -16,11 +16,11 @@ internal static class TopCommand
 
     private static readonly string[] Headings = ["member", "role", "writes/s", "lag", "sync p50", "sync p99", "heap", "keys", "data", "health"];
 
-    /// <summary>The columns that a narrow terminal does without, the first one first.</summary>
-    private static readonly string[] Expendable = ["sync p50", "data", "keys", "heap", "lag"];
+    /// <summary>The columns that a narrow terminal drops, in this order.</summary>
+    private static readonly string[] OptionalColumns = ["sync p50", "data", "keys", "heap", "lag"];
 
     /// <summary>How long to count writes before the first table.</summary>
-    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FirstInterval = TimeSpan.FromSeconds(1);
 
     private static readonly string[] Units = ["B", "KiB", "MiB", "GiB", "TiB"];
 
@@ -28,11 +28,11 @@ internal static class TopCommand
     {
         var interval = new Option<string>("--interval")
         {
-            Description = "How often to ask the members, such as 500ms or 5s.",
+            Description = "How often to poll the members, such as 500ms or 5s.",
             HelpName = "DURATION",
             DefaultValueFactory = _ => "1s",
         };
-        var count = new Option<int?>("--count") { Description = "Stop after this many tables. Default: go on until you press Ctrl-C.", HelpName = "N" };
+        var count = new Option<int?>("--count") { Description = "Stop after this many tables. Default: run until you press Ctrl-C.", HelpName = "N" };
         var command = new Command("top", "Shows every member's load, and keeps it up to date until you press Ctrl-C: writes per second, how far it is behind "
             + "the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data.")
         {
@@ -68,16 +68,16 @@ internal static class TopCommand
     private static async Task<int> ShowAsync(Session session, TimeSpan pause, int tables, CancellationToken cancellationToken)
     {
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
-        if (!view.IsAnyoneThere)
+        if (!view.HasReachableNode)
         {
-            session.Note("top: " + view.DescribeAbsence(session));
+            session.Note("top: " + view.DescribeUnreachable(session));
             return ExitCode.Unavailable;
         }
 
         Dictionary<string, (long Revision, long At)> before = RevisionsIn(view);
         for (int i = 1; ; i++)
         {
-            await Task.Delay(i == 1 && pause > FirstPause ? FirstPause : pause, cancellationToken);
+            await Task.Delay(i == 1 && pause > FirstInterval ? FirstInterval : pause, cancellationToken);
             view = await ClusterView.TakeAsync(session, cancellationToken);
             long now = Stopwatch.GetTimestamp();
             if (session.Io.IsOutputTerminal)
@@ -86,7 +86,7 @@ internal static class TopCommand
             }
 
             session.Print(string.Create(CultureInfo.InvariantCulture, $"{view.Headline}, {DateTime.Now:HH:mm:ss}\n"));
-            Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), Expendable);
+            Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), OptionalColumns);
             if (i == tables)
             {
                 return view.HasReachableLeader ? ExitCode.Ok : ExitCode.Unavailable;
@@ -144,7 +144,7 @@ internal static class TopCommand
             number /= 1024;
         }
 
-        // Always equally wide, so that the table does not change while somebody reads it.
+        // Always equally wide, so that the columns do not move between refreshes.
         return string.Create(CultureInfo.InvariantCulture, $"{Math.Round(number, number < 10 && unit > 0 ? 1 : 0)} {Units[unit]}").PadRight("1023 MiB".Length);
     }
 }

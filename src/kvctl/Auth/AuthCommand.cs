@@ -10,14 +10,13 @@ namespace RaftStore.Kvctl.Auth;
 internal static class AuthCommand
 {
     public static Command Create() =>
-        new("auth", "Whether the cluster checks who may do what.")
+        new("auth", "Enables, disables or shows authentication.")
         {
             CreateStatus(),
-            CreateSwitch("enable", "Turns the checks on. First create a user with the role root: kvctl user add NAME --role root.", isOn: true),
-            CreateSwitch("disable", "Turns the checks off: then everybody may do everything.", isOn: false),
+            CreateSwitch("enable", "Enables authentication. First create a user with the role root: kvctl user add NAME --role root.", isOn: true),
+            CreateSwitch("disable", "Disables authentication. Every client then has full access.", isOn: false),
         };
 
-    /// <summary>Makes <c>login</c>.</summary>
     public static Command CreateLogin()
     {
         var name = new Argument<string>("NAME") { Description = "Your user name." };
@@ -41,10 +40,9 @@ internal static class AuthCommand
         return command;
     }
 
-    /// <summary>Makes <c>logout</c>.</summary>
     public static Command CreateLogout()
     {
-        var command = new Command("logout", "Forgets the token of kvctl login. To end all of a user's logins, change their password.");
+        var command = new Command("logout", "Removes the saved login token. To end all of a user's logins, change their password.");
         command.SetAction(isWrite: false, (session, _) =>
         {
             var file = ContextFile.Read(session.Io);
@@ -62,10 +60,10 @@ internal static class AuthCommand
 
     private static Command CreateStatus()
     {
-        var command = new Command("status", "Says whether the checks are on.");
+        var command = new Command("status", "Shows whether authentication is enabled.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            Tell(session, await session.Client.Auth.IsEnabledAsync(cancellationToken));
+            PrintStatus(session, await session.Client.Auth.IsEnabledAsync(cancellationToken));
             return ExitCode.Ok;
         });
         return command;
@@ -77,13 +75,13 @@ internal static class AuthCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             await session.Client.Auth.SwitchAsync(isOn, cancellationToken);
-            Tell(session, isOn);
+            PrintStatus(session, isOn);
             return ExitCode.Ok;
         });
         return command;
     }
 
-    private static void Tell(Session session, bool isOn) => session.Print(session.IsJson
+    private static void PrintStatus(Session session, bool isOn) => session.Print(session.IsJson
         ? Json.Write(json => json.WriteBoolean("enabled", isOn)) + "\n"
-        : isOn ? "on: only what a role allows is allowed\n" : "off: everybody may do everything\n");
+        : isOn ? "on: every request needs a role that permits it\n" : "off: every client has full access\n");
 }

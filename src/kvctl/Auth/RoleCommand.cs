@@ -9,18 +9,18 @@ namespace RaftStore.Kvctl.Auth;
 /// <summary><c>role list</c>, <c>set</c> and <c>delete</c>.</summary>
 internal static class RoleCommand
 {
-    private const string Keys = "A key, or a prefix with * after it: 'app/*'. May be given several times.";
+    private const string KeysHelp = "A key, or a prefix with * after it: 'app/*'. May be given several times.";
 
-    public static Command Create() => new("role", "Roles: what users and tokens may do.")
+    public static Command Create() => new("role", "Manages roles, which grant permissions to users and tokens.")
     {
         CreateList(),
         CreateSet(),
-        Deletion.Create("role", (client, name, cancellationToken) => client.DeleteRoleAsync(name, cancellationToken)),
+        AuthDeleteCommand.Create("role", (client, name, cancellationToken) => client.DeleteRoleAsync(name, cancellationToken)),
     };
 
     private static Command CreateList()
     {
-        var command = new Command("list", "Lists the roles and their rights.");
+        var command = new Command("list", "Lists the roles and their permissions.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             IReadOnlyList<RoleInfo> roles = await session.Client.Auth.ListRolesAsync(cancellationToken);
@@ -46,12 +46,12 @@ internal static class RoleCommand
     private static Command CreateSet()
     {
         var name = new Argument<string>("NAME") { Description = "The role's name." };
-        Option<string[]> read = Right("--read", $"Allows reading. {Keys}", "KEYS");
-        Option<string[]> write = Right("--write", $"Allows writing. {Keys}", "KEYS");
-        Option<string[]> both = Right("--readwrite", $"Allows both. {Keys}", "KEYS");
-        Option<string[]> admin = Right(
-            "--admin", "Allows work on the cluster: members, settings, auth, snapshot, metrics or faults. May be given several times.", "RIGHT");
-        var command = new Command("set", "Creates a role, or replaces all rights of one.") { name, read, write, both, admin };
+        Option<string[]> read = RepeatableOption("--read", $"Allows reading. {KeysHelp}", "KEYS");
+        Option<string[]> write = RepeatableOption("--write", $"Allows writing. {KeysHelp}", "KEYS");
+        Option<string[]> both = RepeatableOption("--readwrite", $"Allows reading and writing. {KeysHelp}", "KEYS");
+        Option<string[]> admin = RepeatableOption(
+            "--admin", "Allows administration: members, settings, auth, snapshot, metrics or faults. May be given several times.", "PERMISSION");
+        var command = new Command("set", "Creates a role, or replaces all its permissions.") { name, read, write, both, admin };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             RolePermission[] permissions =
@@ -66,7 +66,8 @@ internal static class RoleCommand
         return command;
     }
 
-    private static Option<string[]> Right(string name, string description, string value) => new(name) { Description = description, HelpName = value };
+    private static Option<string[]> RepeatableOption(string name, string description, string value) =>
+        new(name) { Description = description, HelpName = value };
 
     private static IEnumerable<RolePermission> Permissions(Session session, Option<string[]> option, string access) =>
         (session.Parsed.GetValue(option) ?? []).Select(keys => keys.IndexOf('*', StringComparison.Ordinal) switch

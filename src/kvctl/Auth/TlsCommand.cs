@@ -7,21 +7,21 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>tls init</c> and <c>tls client</c>: a small authority, and its certificates for nodes and users.</summary>
+/// <summary><c>tls init</c> and <c>tls client</c>: a small CA, and its certificates for nodes and users.</summary>
 internal static class TlsCommand
 {
-    private const int AuthorityYears = 10;
+    private const int CaYears = 10;
 
     private const int MaxDays = 3650;
 
-    /// <summary>A certificate that a server can show.</summary>
-    private static readonly Oid ServerUse = new("1.3.6.1.5.5.7.3.1");
+    /// <summary>The extended key usage serverAuth (RFC 5280).</summary>
+    private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
 
-    /// <summary>A certificate that a client can show.</summary>
-    private static readonly Oid ClientUse = new("1.3.6.1.5.5.7.3.2");
+    /// <summary>The extended key usage clientAuth.</summary>
+    private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>Clocks differ a little.</summary>
-    private static readonly TimeSpan ClockError = TimeSpan.FromHours(1);
+    /// <summary>Certificates are backdated by this much, because clocks differ.</summary>
+    private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
 
     public static Command Create()
     {
@@ -33,29 +33,29 @@ internal static class TlsCommand
         };
         Command init = CreateIssuing(
             "init", "A node's --name.",
-            "Makes an authority (ca.crt, ca.key) and two certificates for each node: NAME.crt for its clients, and NAME-peer.crt for the other nodes. Files "
+            "Creates a CA (ca.crt, ca.key) and two certificates for each node: NAME.crt for its clients, and NAME-peer.crt for the other nodes. Files "
             + "that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a safe place: "
-            + "it can make certificates that the whole cluster trusts.", (session, authority, directory, name, days) =>
+            + "it can issue certificates that the whole cluster trusts.", (session, ca, directory, name, days) =>
             {
-                Issue(session, authority, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerUse);
-                Issue(session, authority, Path.Combine(directory, name + "-peer"), name, [name], days, ServerUse, ClientUse);
+                Issue(session, ca, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerAuth);
+                Issue(session, ca, Path.Combine(directory, name + "-peer"), name, [name], days, ServerAuth, ClientAuth);
             });
         init.Add(hosts);
-        return new Command("tls", "Certificates.")
+        return new Command("tls", "Creates a CA, and certificates for nodes and users.")
         {
             init,
             CreateIssuing(
                 "client", "The user's name.",
-                "Makes certificates for users and programs, NAME.crt, with the authority of kvctl tls init. No node can use them.",
-                (session, authority, directory, name, days) => Issue(session, authority, Path.Combine(directory, name), name, [], days, ClientUse)),
+                "Issues client certificates (NAME.crt) with the CA of kvctl tls init. No node can use them.",
+                (session, ca, directory, name, days) => Issue(session, ca, Path.Combine(directory, name), name, [], days, ClientAuth)),
         };
     }
 
-    private static Command CreateIssuing(string verb, string whose, string description,
+    private static Command CreateIssuing(string verb, string nameDescription, string description,
         Action<Session, X509Certificate2, string, string, int> issue)
     {
-        var directory = new Argument<string>("DIRECTORY") { Description = "Where the files are; created if missing." };
-        var names = new Argument<string[]>("NAME") { Description = whose, Arity = ArgumentArity.OneOrMore };
+        var directory = new Argument<string>("DIRECTORY") { Description = "The directory of the certificates; created if missing." };
+        var names = new Argument<string[]>("NAME") { Description = nameDescription, Arity = ArgumentArity.OneOrMore };
         var days = new Option<int>("--days") { Description = "How long the certificates are valid.", DefaultValueFactory = _ => 365, HelpName = "DAYS" };
         var command = new Command(verb, description) { directory, names, days };
         command.SetAction(isWrite: false, (session, _) =>
@@ -67,7 +67,7 @@ internal static class TlsCommand
             }
 
             Write(session, session.Parsed.GetValue(directory)!, session.Parsed.GetValue(names)!,
-                (authority, path, name) => issue(session, authority, path, name, valid));
+                (ca, path, name) => issue(session, ca, path, name, valid));
             return Task.FromResult(ExitCode.Ok);
         });
         return command;
@@ -78,7 +78,7 @@ internal static class TlsCommand
         try
         {
             Directory.CreateDirectory(directory);
-            using X509Certificate2 authority = Authority(directory);
+            using X509Certificate2 ca = LoadOrCreateCa(directory);
             foreach (string name in names)
             {
                 if (Uri.CheckHostName(name) == UriHostNameType.Unknown)
@@ -86,31 +86,31 @@ internal static class TlsCommand
                     throw new UsageException($"'{name}' cannot be in a certificate: use letters, digits, dots and hyphens");
                 }
 
-                issue(authority, directory, name);
+                issue(ca, directory, name);
             }
 
             session.Print($"{Path.Combine(directory, "ca.crt")} and certificates for {string.Join(", ", names)}\n");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new UsageException($"DIRECTORY '{directory}' cannot be used: {FileProblem.Of(directory, e)}");
+            throw new UsageException($"DIRECTORY '{directory}' cannot be used: {FileErrors.Of(directory, e)}");
         }
     }
 
-    private static X509Certificate2 Authority(string directory)
+    private static X509Certificate2 LoadOrCreateCa(string directory)
     {
         string path = Path.Combine(directory, "ca");
         if (!File.Exists(path + ".crt"))
         {
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-            CertificateRequest request = new("CN=RaftStore authority", key, HashAlgorithmName.SHA256);
+            CertificateRequest request = new("CN=RaftStore CA", key, HashAlgorithmName.SHA256);
             request.CertificateExtensions.Add(new X509BasicConstraintsExtension(
                 certificateAuthority: true, hasPathLengthConstraint: true, pathLengthConstraint: 0, critical: true));
             request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
             request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
-            DateTimeOffset from = DateTimeOffset.UtcNow - ClockError;
-            using X509Certificate2 made = request.CreateSelfSigned(from, from.AddYears(AuthorityYears));
-            Save(path, made.ExportCertificatePem(), key);
+            DateTimeOffset from = DateTimeOffset.UtcNow - ClockSkew;
+            using X509Certificate2 certificate = request.CreateSelfSigned(from, from.AddYears(CaYears));
+            Save(path, certificate.ExportCertificatePem(), key);
         }
 
         try
@@ -123,7 +123,7 @@ internal static class TlsCommand
         }
     }
 
-    private static void Issue(Session session, X509Certificate2 authority, string path, string name, IEnumerable<string> hosts, int days, params Oid[] uses)
+    private static void Issue(Session session, X509Certificate2 ca, string path, string name, IEnumerable<string> hosts, int days, params Oid[] usages)
     {
         if (File.Exists(path + ".crt"))
         {
@@ -153,15 +153,15 @@ internal static class TlsCommand
 
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([.. uses], critical: false));
-        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(authority, true, false));
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([.. usages], critical: false));
+        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(ca, true, false));
         DateTimeOffset until = DateTimeOffset.UtcNow.AddDays(days);
-        using X509Certificate2 made = request.Create(
-            authority, DateTimeOffset.UtcNow - ClockError, until < authority.NotAfter ? until : authority.NotAfter, RandomNumberGenerator.GetBytes(16));
-        Save(path, made.ExportCertificatePem(), key);
+        using X509Certificate2 certificate = request.Create(
+            ca, DateTimeOffset.UtcNow - ClockSkew, until < ca.NotAfter ? until : ca.NotAfter, RandomNumberGenerator.GetBytes(16));
+        Save(path, certificate.ExportCertificatePem(), key);
     }
 
-    /// <summary>Writes the key first, readable by its owner alone. So a certificate never lacks its key.</summary>
+    /// <summary>Writes the key first, so that a certificate never lacks it. Only its owner can read the key.</summary>
     private static void Save(string path, string certificate, ECDsa key)
     {
         FileStreamOptions secret = new() { Mode = FileMode.Create, Access = FileAccess.Write };

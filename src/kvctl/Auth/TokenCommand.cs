@@ -9,16 +9,16 @@ namespace RaftStore.Kvctl.Auth;
 /// <summary><c>token list</c>, <c>create</c> and <c>delete</c>.</summary>
 internal static class TokenCommand
 {
-    public static Command Create() => new("token", "Tokens for programs, which cannot type a password.")
+    public static Command Create() => new("token", "Manages API tokens, for programs.")
     {
         CreateList(),
         CreateCreate(),
-        Deletion.Create("token", (client, name, cancellationToken) => client.DeleteTokenAsync(name, cancellationToken)),
+        AuthDeleteCommand.Create("token", (client, name, cancellationToken) => client.DeleteTokenAsync(name, cancellationToken)),
     };
 
     private static Command CreateList()
     {
-        var command = new Command("list", "Lists the tokens, but not their text.");
+        var command = new Command("list", "Lists the tokens, without their secrets.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             IReadOnlyList<TokenInfo> tokens = await session.Client.Auth.ListTokensAsync(cancellationToken);
@@ -39,10 +39,10 @@ internal static class TokenCommand
 
     private static Command CreateCreate()
     {
-        var name = new Argument<string>("NAME") { Description = "What the token is for." };
+        var name = new Argument<string>("NAME") { Description = "The token's name." };
         var roles = new Option<string[]>("--role") { Description = "A role; may be given several times.", HelpName = "ROLE" };
-        var ttl = new Option<string?>("--ttl") { Description = "How long it lasts, such as 720h. Default: for ever.", HelpName = "DURATION" };
-        var command = new Command("create", "Makes a token and prints it. Nobody can look it up later.") { name, roles, ttl };
+        var ttl = new Option<string?>("--ttl") { Description = "The time to live, such as 720h. Default: no expiry.", HelpName = "DURATION" };
+        var command = new Command("create", "Creates a token and prints it. It cannot be shown again.") { name, roles, ttl };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             TimeSpan? life = session.Parsed.GetValue(ttl) is { } text ? Durations.Parse("--ttl", text, Durations.MaxTtlHours) : null;

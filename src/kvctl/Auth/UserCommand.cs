@@ -11,13 +11,13 @@ internal static class UserCommand
 {
     private const string NewPasswordVariable = "KVCTL_NEW_PASSWORD";
 
-    public static Command Create() => new("user", "Users, who log in with a password or a client certificate.")
+    public static Command Create() => new("user", "Manages users, who authenticate with a password or a client certificate.")
     {
         CreateList(),
         CreateAdd(),
         CreatePassword(),
         CreateRoles(),
-        Deletion.Create("user", (client, name, cancellationToken) => client.DeleteUserAsync(name, cancellationToken)),
+        AuthDeleteCommand.Create("user", (client, name, cancellationToken) => client.DeleteUserAsync(name, cancellationToken)),
     };
 
     private static Argument<string> Name() => new("NAME") { Description = "The user's name." };
@@ -51,15 +51,15 @@ internal static class UserCommand
     private static Command CreateAdd()
     {
         Argument<string> name = Name();
-        var roles = new Option<string[]>("--role") { Description = "A role; may be given several times. root may do everything.", HelpName = "ROLE" };
-        var noPassword = new Option<bool>("--no-password") { Description = "The user only gets in with a client certificate that has this common name." };
-        var command = new Command("add", $"Creates a user. The password comes from {NewPasswordVariable}, or is asked for.") { name, roles, noPassword };
+        var roles = new Option<string[]>("--role") { Description = "A role; may be given several times. root has full access.", HelpName = "ROLE" };
+        var noPassword = new Option<bool>("--no-password") { Description = "The user authenticates only with a client certificate of this common name." };
+        var command = new Command("add", $"Creates a user. The password comes from {NewPasswordVariable}, or from a prompt.") { name, roles, noPassword };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;
             string? password = session.Parsed.GetValue(noPassword) ? null : Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
             await session.Client.Auth.PutUserAsync(user, password, session.Parsed.GetValue(roles) ?? [], WriteCondition.IfAbsent, cancellationToken);
-            return Tell(session, user);
+            return PrintSaved(session, user);
         });
         return command;
     }
@@ -68,13 +68,13 @@ internal static class UserCommand
     {
         Argument<string> name = Name();
         var command = new Command(
-            "password", $"Changes a user's password, which ends their logins. It comes from {NewPasswordVariable}, or is asked for.") { name };
+            "password", $"Changes a user's password, which ends their logins. It comes from {NewPasswordVariable}, or from a prompt.") { name };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;
             string password = Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
             await session.Client.Auth.PutUserAsync(user, password, roles: null, WriteCondition.IfExists, cancellationToken);
-            return Tell(session, user);
+            return PrintSaved(session, user);
         });
         return command;
     }
@@ -82,18 +82,18 @@ internal static class UserCommand
     private static Command CreateRoles()
     {
         Argument<string> name = Name();
-        var roles = new Argument<string[]>("ROLE") { Description = "All roles that the user has from now on.", Arity = ArgumentArity.ZeroOrMore };
+        var roles = new Argument<string[]>("ROLE") { Description = "The roles that replace the user's current ones.", Arity = ArgumentArity.ZeroOrMore };
         var command = new Command("roles", "Changes a user's roles.") { name, roles };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;
             await session.Client.Auth.PutUserAsync(user, password: null, session.Parsed.GetValue(roles) ?? [], WriteCondition.IfExists, cancellationToken);
-            return Tell(session, user);
+            return PrintSaved(session, user);
         });
         return command;
     }
 
-    private static int Tell(Session session, string user)
+    private static int PrintSaved(Session session, string user)
     {
         session.Print(session.IsJson ? Json.Write(json => json.WriteString("name", user)) + "\n" : $"{user} saved\n");
         return ExitCode.Ok;

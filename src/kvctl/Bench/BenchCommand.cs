@@ -73,12 +73,12 @@ internal static class BenchCommand
         return command;
     }
 
-    private static Option<T> Option<T>(string name, string helpName, T standard, string description)
+    private static Option<T> Option<T>(string name, string helpName, T defaultValue, string description)
     {
         var option = new Option<T>(name) { HelpName = helpName, Description = description };
-        if (standard is not null)
+        if (defaultValue is not null)
         {
-            option.DefaultValueFactory = _ => standard;
+            option.DefaultValueFactory = _ => defaultValue;
         }
 
         return option;
@@ -100,10 +100,10 @@ internal static class BenchCommand
             return ExitCode.Unavailable;
         }
 
-        if (session.EndpointsAreGiven && reachable.Count < options.Endpoints.Count)
+        if (session.HasExplicitEndpoints && reachable.Count < options.Endpoints.Count)
         {
             IEnumerable<string> missing = options.Endpoints.Except(reachable).Select(endpoint => endpoint.Authority);
-            session.Note($"bench: leaving out what cannot be reached: {string.Join(", ", missing)}");
+            session.Note($"bench: skipping unreachable endpoints: {string.Join(", ", missing)}");
         }
 
         options = options with { Endpoints = reachable };
@@ -158,7 +158,7 @@ internal static class BenchCommand
 
     private static IReadOnlyList<Uri> EndpointsOf(Session session, BenchTarget target)
     {
-        return session.EndpointsAreGiven ? session.Endpoints : target switch
+        return session.HasExplicitEndpoints ? session.Endpoints : target switch
         {
             BenchTarget.Etcd => [new Uri("http://127.0.0.1:2379")],
             BenchTarget.Null => [new Uri("http://127.0.0.1:7480")],

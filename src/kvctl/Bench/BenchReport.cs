@@ -24,8 +24,8 @@ internal static class BenchReport
             headings.AddRange(options.Pids.Select(pid => $"{pid} µs/op"));
         }
 
-        string[] expendable = [.. options.Pids.Select(pid => $"{pid} µs/op"), "p99.9 ms", "p90 ms", "generator µs/op"];
-        Tables.Print(io, headings, results.Select(result => Cells(options, result)), expendable);
+        string[] optionalColumns = [.. options.Pids.Select(pid => $"{pid} µs/op"), "p99.9 ms", "p90 ms", "generator µs/op"];
+        Tables.Print(io, headings, results.Select(result => Cells(options, result)), optionalColumns);
     }
 
     /// <summary>The errors by kind, with a line for each run that had any.</summary>

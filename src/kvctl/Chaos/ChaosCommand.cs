@@ -34,7 +34,7 @@ internal static class ChaosCommand
             Description = "Nodes separated by commas, such as 1,2. A node in no group still reaches every other.",
             Arity = new ArgumentArity(2, 16)
         };
-        var command = new Command("partition", "Cuts groups of nodes from each other: kvctl chaos partition 1,2 3") { groups };
+        var command = new Command("partition", "Partitions the network between groups of nodes: kvctl chaos partition 1,2 3") { groups };
         SetAction(command, (session, nodes, plan) =>
         {
             string[] words = session.Parsed.GetValue(groups)!;
@@ -45,7 +45,7 @@ internal static class ChaosCommand
                 throw new UsageException("a group is empty");
             }
 
-            plan.CutApart(parts);
+            plan.Partition(parts);
             return string.Join(" | ", parts.Select(part => string.Join(", ", part.Select(node => node.Name)))) + " are cut from each other";
         });
         return command;
@@ -54,12 +54,12 @@ internal static class ChaosCommand
     private static Command CreateIsolate()
     {
         var node = new Argument<string>("NODE") { Description = NodeHelp };
-        var command = new Command("isolate", "Cuts a node from all others.") { node };
+        var command = new Command("isolate", "Partitions a node from all others.") { node };
         SetAction(command, (session, nodes, plan) =>
         {
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
             RequireOthers(nodes, "there is nothing to cut it from");
-            plan.CutApart([[one], [.. nodes.Except(one)]]);
+            plan.Partition([[one], [.. nodes.Except(one)]]);
             return $"{one.Name} is cut from all others";
         });
         return command;
@@ -87,7 +87,7 @@ internal static class ChaosCommand
     private static Command CreateDelay()
     {
         var delay = new Argument<string>("DURATION") { Description = "How long to delay each message, such as 200ms; at most 60s." };
-        Argument<string[]> senders = Nodes("The nodes whose messages are late. Default: all.");
+        Argument<string[]> senders = Nodes("The nodes whose messages are delayed. Default: all.");
         var command = new Command("delay", "Delays the messages that nodes send.") { delay, senders };
         int DelayMs(Session session) => Milliseconds(session.Parsed.GetValue(delay)!, ChaosPlan.MaxDelay, "60s");
         SetAction(command, session => DelayMs(session), (session, nodes, plan) =>
@@ -97,7 +97,7 @@ internal static class ChaosCommand
             IReadOnlyList<ChaosNode> slow = Chosen(nodes, session.Parsed.GetValue(senders));
             foreach (ChaosNode sender in slow)
             {
-                plan.Ask(sender, new FaultChange { To = [.. nodes.Except(sender).Select(other => other.Name)], DelayMs = delayMs });
+                plan.Add(sender, new FaultChange { To = [.. nodes.Except(sender).Select(other => other.Name)], DelayMs = delayMs });
             }
 
             return string.Create(CultureInfo.InvariantCulture, $"messages from {Names(slow)} are delayed by {delayMs} ms");
@@ -119,7 +119,7 @@ internal static class ChaosCommand
         {
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
             int stallMs = StallMs(session);
-            plan.Ask(one, new FaultChange { StallLogMs = stallMs });
+            plan.Add(one, new FaultChange { StallLogMs = stallMs });
             return string.Create(CultureInfo.InvariantCulture, $"each write to the log of {one.Name} waits {stallMs} ms");
         });
         return command;
@@ -130,12 +130,12 @@ internal static class ChaosCommand
         var node = new Argument<string>("NODE") { Description = NodeHelp };
         var factor = new Argument<string>("FACTOR") { Description = "The speed of its clock, from 0.1 to 10. 1 is normal." };
         var command = new Command("skew", "Makes a node's clock fast or slow.") { node, factor };
-        double Times(Session session) => Factor(session.Parsed.GetValue(factor)!);
-        SetAction(command, session => Times(session), (session, nodes, plan) =>
+        double ClockFactor(Session session) => Factor(session.Parsed.GetValue(factor)!);
+        SetAction(command, session => ClockFactor(session), (session, nodes, plan) =>
         {
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
-            double times = Times(session);
-            plan.Ask(one, new FaultChange { TickFactor = times });
+            double times = ClockFactor(session);
+            plan.Add(one, new FaultChange { TickFactor = times });
             return string.Create(CultureInfo.InvariantCulture, $"the clock of {one.Name} runs at {times} times normal speed");
         });
         return command;
@@ -144,20 +144,20 @@ internal static class ChaosCommand
     private static Command CreateHeal()
     {
         Argument<string[]> nodes = Nodes("The nodes to heal. Default: all.");
-        var command = new Command("heal", "Ends every fault.") { nodes };
+        var command = new Command("heal", "Removes all injected faults.") { nodes };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             ChaosNodes all = await ChaosNodes.FindAsync(session, cancellationToken);
             IReadOnlyList<ChaosNode> chosen = Chosen(all, session.Parsed.GetValue(nodes));
-            string?[] troubles = await Task.WhenAll(chosen.Select(node => TryHealAsync(session, node, cancellationToken)));
-            foreach ((ChaosNode node, string? trouble) in chosen.Zip(troubles).Where(done => done.Second is not null))
+            string?[] problems = await Task.WhenAll(chosen.Select(node => TryHealAsync(session, node, cancellationToken)));
+            foreach ((ChaosNode node, string? problem) in chosen.Zip(problems).Where(done => done.Second is not null))
             {
-                session.Note($"{node.Name} may still have faults: {trouble}");
+                session.Note($"{node.Name} may still have faults: {problem}");
             }
 
-            if (Array.TrueForAll(troubles, trouble => trouble is null))
+            if (Array.TrueForAll(problems, problem => problem is null))
             {
-                Say(session, $"{Names(chosen)}: healed");
+                Print(session, $"{Names(chosen)}: healed");
                 return ExitCode.Ok;
             }
 
@@ -185,22 +185,19 @@ internal static class ChaosCommand
     }
 
     /// <summary>Gives a command an action that sets faults.</summary>
-    /// <param name="command">The command.</param>
-    /// <param name="draw">Puts the faults into the plan; returns what to say once they are set.</param>
-    private static void SetAction(Command command, Func<Session, ChaosNodes, ChaosPlan, string> draw) =>
-        SetAction(command, _ => { }, draw);
+    /// <param name="build">Adds the faults to the plan, and returns the success message.</param>
+    private static void SetAction(Command command, Func<Session, ChaosNodes, ChaosPlan, string> build) =>
+        SetAction(command, _ => { }, build);
 
-    /// <param name="command">The command.</param>
-    /// <param name="require">Checks the arguments before any node is asked; throws if they are wrong.</param>
-    /// <param name="draw">As above.</param>
-    private static void SetAction(Command command, Action<Session> require, Func<Session, ChaosNodes, ChaosPlan,
-        string> draw) =>
+    /// <param name="validate">Validates the arguments before any request is sent.</param>
+    private static void SetAction(Command command, Action<Session> validate, Func<Session, ChaosNodes, ChaosPlan,
+        string> build) =>
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            require(session);
+            validate(session);
             ChaosNodes nodes = await ChaosNodes.FindAsync(session, cancellationToken);
             var plan = new ChaosPlan();
-            string done = draw(session, nodes, plan);
+            string done = build(session, nodes, plan);
             (IReadOnlyList<string> failures, bool isAnyDone) = await plan.ApplyAsync(session.Client, cancellationToken);
             foreach (string failure in failures)
             {
@@ -213,14 +210,14 @@ internal static class ChaosCommand
                 return ExitCode.Unavailable;
             }
 
-            Say(session, done);
+            Print(session, done);
             return ExitCode.Ok;
         });
 
-    private static void Say(Session session, string text) =>
+    private static void Print(Session session, string text) =>
         session.Print((session.IsJson ? Json.Write(json => json.WriteString("done", text)) : text) + "\n");
 
-    private static Argument<string[]> Nodes(string meaning) => new("NODE") { Description = meaning, Arity = ArgumentArity.ZeroOrMore };
+    private static Argument<string[]> Nodes(string description) => new("NODE") { Description = description, Arity = ArgumentArity.ZeroOrMore };
 
     private static IReadOnlyList<ChaosNode> Chosen(ChaosNodes nodes, string[]? words) => words is { Length: > 0 } ? nodes.FindAll(words) : nodes.All;
 

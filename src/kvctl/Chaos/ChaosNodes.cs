@@ -4,8 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Chaos;
 
-/// <summary>A node that can be given faults.</summary>
-/// <param name="Name">Its name.</param>
+/// <summary>A target of fault injection.</summary>
 /// <param name="Id">Its id, as text.</param>
 /// <param name="Address">Its client address; null if unknown.</param>
 internal sealed record ChaosNode(string Name, string Id, Uri? Address);
@@ -19,13 +18,13 @@ internal sealed class ChaosNodes
     public IReadOnlyList<ChaosNode> All { get; }
 
     /// <summary>Asks the cluster for its members.</summary>
-    /// <exception cref="RaftStoreException">No node answers.</exception>
+    /// <exception cref="RaftStoreException">No node responds.</exception>
     public static async Task<ChaosNodes> FindAsync(Session session, CancellationToken cancellationToken)
     {
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (view.Cluster is null)
         {
-            // No node could tell. This call fails too, and its error says why.
+            // No node returned the members. Repeat the request to get its error.
             await session.Client.ClusterAsync(cancellationToken: cancellationToken);
         }
 
@@ -33,11 +32,10 @@ internal sealed class ChaosNodes
             .Select(row => new ChaosNode(row.Name!, row.Member!.Id, row.Endpoint)));
     }
 
-    /// <summary>Wraps a list of nodes.</summary>
     public static ChaosNodes Of(IEnumerable<ChaosNode> nodes) => new([.. nodes.OrderBy(node => node.Name, StringComparer.Ordinal)]);
 
     /// <summary>Finds a node by its name, by its number in <c>scripts/cluster.sh</c>, or by its id.</summary>
-    /// <exception cref="UsageException">There is none.</exception>
+    /// <exception cref="UsageException">It does not exist.</exception>
     public ChaosNode Find(string word) =>
         All.FirstOrDefault(node => node.Name == word)
         ?? All.FirstOrDefault(node => node.Name == "n" + word)

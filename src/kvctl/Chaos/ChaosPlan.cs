@@ -11,9 +11,9 @@ internal sealed class ChaosPlan
     /// <summary>The longest delay of a log write that a node accepts (docs/http-api.md).</summary>
     public static readonly TimeSpan MaxLogStall = TimeSpan.FromMinutes(10);
 
-    private readonly SortedDictionary<string, (ChaosNode Node, List<string> To, List<string> From)> _lost = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, (ChaosNode Node, List<string> To, List<string> From)> _drops = new(StringComparer.Ordinal);
     private readonly List<(ChaosNode From, ChaosNode To)> _cuts = [];
-    private readonly List<(ChaosNode Node, FaultChange Change)> _own = [];
+    private readonly List<(ChaosNode Node, FaultChange Change)> _nodeFaults = [];
 
     /// <summary>Drops messages from one node to another. Both nodes are asked to drop them, so it works even if only one does.</summary>
     public void Cut(ChaosNode from, ChaosNode to)
@@ -24,7 +24,7 @@ internal sealed class ChaosPlan
     }
 
     /// <summary>Drops all messages between different groups.</summary>
-    public void CutApart(IReadOnlyList<IReadOnlyList<ChaosNode>> groups)
+    public void Partition(IReadOnlyList<IReadOnlyList<ChaosNode>> groups)
     {
         foreach (IReadOnlyList<ChaosNode> group in groups)
         {
@@ -42,7 +42,7 @@ internal sealed class ChaosPlan
     }
 
     /// <summary>Adds a fault that involves only this node.</summary>
-    public void Ask(ChaosNode node, FaultChange change) => _own.Add((node, change));
+    public void Add(ChaosNode node, FaultChange change) => _nodeFaults.Add((node, change));
 
     /// <summary>Injects all faults, on all nodes at the same time.</summary>
     /// <returns>What failed and why, a line each, and whether any fault was injected.</returns>
@@ -50,17 +50,17 @@ internal sealed class ChaosPlan
     {
         List<(ChaosNode Node, FaultChange Change)> requests =
         [
-            .. _lost.Values.Select(lost => (lost.Node, new FaultChange { To = lost.To, From = lost.From, Drop = true })),
-            .. _own,
+            .. _drops.Values.Select(drops => (drops.Node, new FaultChange { To = drops.To, From = drops.From, Drop = true })),
+            .. _nodeFaults,
         ];
-        string?[] troubles = await Task.WhenAll(requests.Select(request => TryAsync(client, request.Node, request.Change, cancellationToken)));
-        var deaf = requests.Zip(troubles).Where(done => done.Second is not null).ToDictionary(done => done.First.Node, done => done.Second!);
-        (ChaosNode From, ChaosNode To)[] open = [.. _cuts.Where(cut => deaf.ContainsKey(cut.From) && deaf.ContainsKey(cut.To))];
+        string?[] problems = await Task.WhenAll(requests.Select(request => TryAsync(client, request.Node, request.Change, cancellationToken)));
+        var errors = requests.Zip(problems).Where(done => done.Second is not null).ToDictionary(done => done.First.Node, done => done.Second!);
+        (ChaosNode From, ChaosNode To)[] open = [.. _cuts.Where(cut => errors.ContainsKey(cut.From) && errors.ContainsKey(cut.To))];
         IEnumerable<ChaosNode> failed =
-            _own.Select(request => request.Node).Where(deaf.ContainsKey).Concat(open.SelectMany(cut => new[] { cut.From, cut.To }));
-        bool isAnyDone = troubles.Any(trouble => trouble is null);
+            _nodeFaults.Select(request => request.Node).Where(errors.ContainsKey).Concat(open.SelectMany(cut => new[] { cut.From, cut.To }));
+        bool isAnyDone = problems.Any(problem => problem is null);
         return ([
-            .. failed.Distinct().GroupBy(node => deaf[node], node => node.Name).Select(group => $"{string.Join(", ", group)}: {group.Key}"),
+            .. failed.Distinct().GroupBy(node => errors[node], node => node.Name).Select(group => $"{string.Join(", ", group)}: {group.Key}"),
             .. isAnyDone ? open.Select(cut => $"messages from {cut.From.Name} to {cut.To.Name} are not cut") : [],
         ], isAnyDone);
     }
@@ -85,12 +85,12 @@ internal sealed class ChaosPlan
 
     private (ChaosNode Node, List<string> To, List<string> From) Of(ChaosNode node)
     {
-        if (!_lost.TryGetValue(node.Name, out (ChaosNode, List<string>, List<string>) lost))
+        if (!_drops.TryGetValue(node.Name, out (ChaosNode, List<string>, List<string>) drops))
         {
-            lost = (node, [], []);
-            _lost.Add(node.Name, lost);
+            drops = (node, [], []);
+            _drops.Add(node.Name, drops);
         }
 
-        return lost;
+        return drops;
     }
 }

@@ -16,16 +16,16 @@ internal static class ChaosStatusCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             ChaosNodes nodes = await ChaosNodes.FindAsync(session, cancellationToken);
-            (ChaosNode Node, NodeFaults? Faults, string Trouble)[] rows = await Task.WhenAll(
-                nodes.All.Select(node => AskAsync(session, node, cancellationToken)));
+            (ChaosNode Node, NodeFaults? Faults, string Problem)[] rows = await Task.WhenAll(
+                nodes.All.Select(node => GetFaultsAsync(session, node, cancellationToken)));
             if (session.IsJson)
             {
                 session.Print(Json.Write(json =>
                 {
                     json.WriteStartObject("nodes");
-                    foreach ((ChaosNode node, NodeFaults? faults, string trouble) in rows)
+                    foreach ((ChaosNode node, NodeFaults? faults, string problem) in rows)
                     {
-                        json.WriteString(node.Name, faults is null ? trouble : Describe(faults));
+                        json.WriteString(node.Name, faults is null ? problem : Describe(faults));
                     }
 
                     json.WriteEndObject();
@@ -36,7 +36,7 @@ internal static class ChaosStatusCommand
                 Tables.Print(session.Io, ["node", "faults", "lost", "late"], rows.Select(row => new[]
                 {
                     row.Node.Name,
-                    row.Faults is null ? row.Trouble : Describe(row.Faults),
+                    row.Faults is null ? row.Problem : Describe(row.Faults),
                     row.Faults?.FramesDropped.ToString(CultureInfo.InvariantCulture) ?? "",
                     row.Faults?.FramesDelayed.ToString(CultureInfo.InvariantCulture) ?? "",
                 }));
@@ -47,7 +47,7 @@ internal static class ChaosStatusCommand
         return command;
     }
 
-    private static async Task<(ChaosNode Node, NodeFaults? Faults, string Trouble)> AskAsync(Session session, ChaosNode node,
+    private static async Task<(ChaosNode Node, NodeFaults? Faults, string Problem)> GetFaultsAsync(Session session, ChaosNode node,
         CancellationToken cancellationToken)
     {
         try

@@ -5,7 +5,7 @@ using RaftStore.Verification.Pages;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Draws what the clients saw over time, who led, and what was done to the nodes, all on one time axis.</summary>
+/// <summary>Draws throughput, latency, leaders and faults on one time axis.</summary>
 internal sealed class CheckCharts
 {
     private const int MaxBuckets = 240;
@@ -26,7 +26,7 @@ internal sealed class CheckCharts
     {
         _summary = summary;
         long second = CheckRun.UnitsPerSecond;
-        long length = Math.Max(second, summary.DrivenUs);
+        long length = Math.Max(second, summary.DurationUs);
         _bucketUs = Math.Max(second / 2, ((length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0)) * second);
         _buckets = new Bucket[(int)((length + _bucketUs - 1) / _bucketUs)];
         for (int i = 0; i < _buckets.Length; i++)
@@ -34,7 +34,7 @@ internal sealed class CheckCharts
             _buckets[i] = new Bucket();
         }
 
-        foreach (Operation operation in summary.History.Where(operation => operation.CompletedAt < summary.DrivenUs))
+        foreach (Operation operation in summary.History.Where(operation => operation.CompletedAt < summary.DurationUs))
         {
             _buckets[(int)(operation.CompletedAt / _bucketUs)].Add(operation);
         }
@@ -71,7 +71,7 @@ internal sealed class CheckCharts
 
     private void DrawAxis(StringBuilder svg, double bottom)
     {
-        double seconds = _summary.DrivenUs / (double)CheckRun.UnitsPerSecond;
+        double seconds = _summary.DurationUs / (double)CheckRun.UnitsPerSecond;
         double step = new double[] { 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200 }.First(step => seconds / step <= 14 || step >= 7200);
         for (double at = 0; at <= seconds; at += step)
         {
@@ -86,18 +86,18 @@ internal sealed class CheckCharts
     {
         double perSecond = CheckRun.UnitsPerSecond / (double)_bucketUs;
         double step = RoundStep(_buckets.Max(bucket => bucket.Total) * perSecond / 3);
-        double most = Math.Max(step, Math.Ceiling(_buckets.Max(bucket => bucket.Total) * perSecond / step) * step);
+        double max = Math.Max(step, Math.Ceiling(_buckets.Max(bucket => bucket.Total) * perSecond / step) * step);
         svg.Append(CultureInfo.InvariantCulture, $"<text x=\"{Left}\" y=\"14\" class=\"tag\">Operations per second</text>");
-        Grid(svg, RateTop, RateHeight, [.. Enumerable.Range(0, (int)Math.Round(most / step) + 1)
-            .Select(i => (i * step / most, (i * step).ToString("#,0", CultureInfo.InvariantCulture)))]);
+        Grid(svg, RateTop, RateHeight, [.. Enumerable.Range(0, (int)Math.Round(max / step) + 1)
+            .Select(i => (i * step / max, (i * step).ToString("#,0", CultureInfo.InvariantCulture)))]);
         double width = Math.Max(1, (Width / _buckets.Length) - 0.6);
         for (int i = 0; i < _buckets.Length; i++)
         {
             double y = RateTop + RateHeight;
-            foreach ((int count, string color, string word) in new[] { (_buckets[i].Ok, "ok", "answered"),
-                (_buckets[i].NotApplied, "dropped", "refused"), (_buckets[i].Unknown, "unknown", "without an answer") })
+            foreach ((int count, string color, string word) in new[] { (_buckets[i].Ok, "ok", "succeeded"),
+                (_buckets[i].NotApplied, "dropped", "refused"), (_buckets[i].Unknown, "unknown", "without a response") })
             {
-                double height = RateHeight * count * perSecond / most;
+                double height = RateHeight * count * perSecond / max;
                 if (count > 0)
                 {
                     y -= height;
@@ -125,7 +125,7 @@ internal sealed class CheckCharts
         double decades = Math.Ceiling(Math.Log10(highest / LowestUs));
         double Y(double us) => LatencyTop + LatencyHeight - (LatencyHeight * Math.Clamp(Math.Log10(Math.Max(us, LowestUs) / LowestUs) / decades, 0, 1));
         svg.Append(CultureInfo.InvariantCulture,
-            $"<text x=\"{Left}\" y=\"{LatencyTop - 8}\" class=\"tag\">Latency of the answers</text><text x=\"{Left + 216}\" "
+            $"<text x=\"{Left}\" y=\"{LatencyTop - 8}\" class=\"tag\">Latency of responses</text><text x=\"{Left + 216}\" "
             + $"y=\"{LatencyTop - 8}\" style=\"fill:var(--ok)\">median</text><text x=\"{Left + 274}\" y=\"{LatencyTop - 8}\" "
             + $"style=\"fill:var(--p99)\">99 % are faster</text>");
         Grid(svg, LatencyTop, LatencyHeight,
@@ -159,7 +159,7 @@ internal sealed class CheckCharts
         {
             Leadership led = _summary.Leaders[i];
             double from = X(led.FromUs);
-            double width = Math.Max(1, X(i + 1 < _summary.Leaders.Count ? _summary.Leaders[i + 1].FromUs : _summary.DrivenUs) - from - 1.5);
+            double width = Math.Max(1, X(i + 1 < _summary.Leaders.Count ? _summary.Leaders[i + 1].FromUs : _summary.DurationUs) - from - 1.5);
             string opacity = N(1 - (Array.IndexOf(names, led.Leader) % 3 * 0.25));
             svg.Append(CultureInfo.InvariantCulture,
                 $"<g><title>{Html.Escape(led.Leader)} leads term {led.Term} from {led.FromUs / 1e6:0.0} s</title><rect fill=\"var(--leader)\" "
@@ -204,10 +204,10 @@ internal sealed class CheckCharts
         svg.Append(CultureInfo.InvariantCulture, $"<text class=\"soft\" x=\"{Left - 8}\" y=\"{N(y + 15)}\" text-anchor=\"end\">{name}</text>");
 
     /// <summary>The next of 1, 2, 5, 10, 20, 50 and so on.</summary>
-    private static double RoundStep(double least)
+    private static double RoundStep(double min)
     {
-        double power = Math.Pow(10, Math.Floor(Math.Log10(Math.Max(1, least))));
-        return new[] { 1.0, 2, 5, 10 }.First(factor => factor * power >= least || factor >= 10) * power;
+        double power = Math.Pow(10, Math.Floor(Math.Log10(Math.Max(1, min))));
+        return new[] { 1.0, 2, 5, 10 }.First(factor => factor * power >= min || factor >= 10) * power;
     }
 
     private static void Grid(StringBuilder svg, double top, double height, (double Share, string Label)[] marks)

@@ -8,39 +8,39 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary><c>check</c>: runs clients against all nodes, injects faults if asked to, and checks every answer.</summary>
+/// <summary><c>check</c>: runs clients against all nodes, injects faults if asked to, and checks every response.</summary>
 internal static class CheckCommand
 {
     private const string DefaultScript = "scripts/cluster.sh";
 
     public static Command Create()
     {
-        var duration = Setting("--duration", "DURATION", "30s", "How long the clients run.");
+        var duration = Option("--duration", "DURATION", "30s", "How long the clients run.");
         var chaos = new Option<string?>("--chaos")
         {
             Description = "Faults to inject: kill, pause, partition, oneway, delay, stall. The last four need nodes with --enable-fault-injection.",
             HelpName = "FAULT,…",
         };
-        var script = Setting(
+        var script = Option(
             "--cluster-script",
             "FILE",
             DefaultScript,
             "The script that kill and pause use. It is called with kill, start, pause or resume, and a node's name.");
         var seed = new Option<int?>("--seed") { Description = "The seed for the random choices. Default: a new one each time.", HelpName = "N" };
-        var clients = Setting("--clients", "N", 64, "Number of clients. Each has one request at a time.");
-        var keys = Setting("--keys", "N", 10, "Number of keys that are written repeatedly.");
-        var rate = Setting("--rate", "N", 0, "The most requests per second; 0 for no limit.");
-        var maxOperations = Setting(
+        var clients = Option("--clients", "N", 64, "Number of clients. Each has one request at a time.");
+        var keys = Option("--keys", "N", 10, "Number of keys that are written repeatedly.");
+        var rate = Option("--rate", "N", 0, "The maximum requests per second; 0 for no limit.");
+        var maxOperations = Option(
             "--max-operations", "N", CheckRunOptions.DefaultMaxOperations, "End the run after this many operations. Each takes about 300 bytes of memory.");
-        var patience = Setting(
-            "--request-timeout", "DURATION", "2s", "How long a client waits for an answer. After that, the outcome of a write is unknown.");
-        var report = Setting("--report", "FILE", "check-report.html", "The HTML report to write.");
+        var requestTimeout = Option(
+            "--request-timeout", "DURATION", "2s", "How long a client waits for a response. After that, the outcome of a write is unknown.");
+        var report = Option("--report", "FILE", "check-report.html", "The HTML report to write.");
         var keep = new Option<bool>("--keep-keys") { Description = "Keep the keys that the check wrote under check/." };
         var command = new Command("check",
-            "Checks that the cluster is linearizable: runs concurrent clients against all nodes, records every answer, then looks for an order of the "
+            "Checks that the cluster is linearizable: runs concurrent clients against all nodes, records every response, then looks for an order of the "
             + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
         {
-            duration, chaos, script, seed, clients, keys, rate, maxOperations, patience, report, keep,
+            duration, chaos, script, seed, clients, keys, rate, maxOperations, requestTimeout, report, keep,
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
@@ -56,7 +56,7 @@ internal static class CheckCommand
                 Keys = InRange("--keys", parsed.GetValue(keys), 1, 1000),
                 Rate = InRange("--rate", parsed.GetValue(rate), 0, 1_000_000),
                 MaxOperations = InRange("--max-operations", parsed.GetValue(maxOperations), 1, 1_000_000_000),
-                RequestTimeout = Durations.Parse("--request-timeout", parsed.GetValue(patience)!),
+                RequestTimeout = Durations.Parse("--request-timeout", parsed.GetValue(requestTimeout)!),
                 ReportPath = parsed.GetValue(report)!,
                 KeepsKeys = parsed.GetValue(keep),
                 Prefix = string.Create(CultureInfo.InvariantCulture, $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/"),
@@ -68,8 +68,8 @@ internal static class CheckCommand
         return command;
     }
 
-    private static Option<T> Setting<T>(string name, string helpName, T usual, string description) =>
-        new(name) { Description = description, HelpName = helpName, DefaultValueFactory = _ => usual };
+    private static Option<T> Option<T>(string name, string helpName, T defaultValue, string description) =>
+        new(name) { Description = description, HelpName = helpName, DefaultValueFactory = _ => defaultValue };
 
     private static async Task<int> RunAsync(Session session, CheckRunOptions options, CancellationToken cancellationToken)
     {
@@ -92,22 +92,22 @@ internal static class CheckCommand
         session.Print(session.IsJson ? CheckReport.ToJson(summary) + "\n" : CheckReport.ToText(summary));
         if (summary.CountOf(Verification.OperationOutcome.Ok) == 0)
         {
-            session.Note("check: no request was answered, so nothing was checked");
+            session.Note("check: no request succeeded, so nothing was checked");
             return ExitCode.Unavailable;
         }
 
-        // A script that asked for faults must not take a calm run for proof.
-        return !summary.IsGood ? ExitCode.CheckFailed : summary.LacksFaults ? ExitCode.Unavailable : ExitCode.Ok;
+        // A run in which no requested fault happened proves nothing.
+        return !summary.IsSuccess ? ExitCode.CheckFailed : summary.LacksFaults ? ExitCode.Unavailable : ExitCode.Ok;
     }
 
     /// <summary>All members, learners too, as one endpoint lists them. Those without a known client address are only reported.</summary>
     private static CheckMembers MembersOf(ClusterStatus cluster, Session session)
     {
         List<CheckNode> nodes = [];
-        List<CheckLeftOut> leftOut = [];
+        List<SkippedMember> skipped = [];
         foreach (ClusterMember member in cluster.Members)
         {
-            if (!IsPlain(member.Name))
+            if (!IsSafeName(member.Name))
             {
                 throw new UsageException($"the cluster names a member '{Escape.Line(member.Name)}', which is not a safe argument for a script");
             }
@@ -119,16 +119,16 @@ internal static class CheckCommand
             }
             else
             {
-                leftOut.Add(new CheckLeftOut(member.Name, isLearner));
-                session.Note($"check: {leftOut[^1].Words}");
+                skipped.Add(new SkippedMember(member.Name, isLearner));
+                session.Note($"check: {skipped[^1].Message}");
             }
         }
 
-        return nodes.Count > 0 ? new CheckMembers(nodes, leftOut) : throw new UsageException("no member's client address is known");
+        return nodes.Count > 0 ? new CheckMembers(nodes, skipped) : throw new UsageException("no member's client address is known");
     }
 
     /// <summary>Only letters, digits, <c>-</c>, <c>_</c> and <c>.</c>: no script mistakes that for an option or a command.</summary>
-    private static bool IsPlain(string name) => name.Length > 0 && char.IsAsciiLetterOrDigit(name[0])
+    private static bool IsSafeName(string name) => name.Length > 0 && char.IsAsciiLetterOrDigit(name[0])
         && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 
     private static List<FaultKind> ParseFaults(string? text)
@@ -179,7 +179,7 @@ internal static class CheckCommand
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            throw new UsageException($"--report '{path}' cannot be written: {FileProblem.Of(path, exception)}");
+            throw new UsageException($"--report '{path}' cannot be written: {FileErrors.Of(path, exception)}");
         }
     }
 

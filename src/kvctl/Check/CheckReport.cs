@@ -13,47 +13,47 @@ internal static class CheckReport
 {
     private const int MaxFaults = 200;
 
-    private const string Meaning = "Linearizable means: the cluster behaved like a single machine that handles one request at a time. Every read saw all "
+    private const string Definition = "Linearizable means: the cluster behaved like a single machine that handles one request at a time. Every read saw all "
         + "writes that had ended before it began.";
 
     /// <summary>The HTML page: one file, without scripts or external resources.</summary>
     public static string ToPage(CheckSummary summary)
     {
         StringBuilder body = new();
-        string css = summary.IsGood ? string.Empty : summary.Verdict is "undecided" or "states-unknown" ? " open" : " bad";
-        body.Append(CultureInfo.InvariantCulture, $"<section class=\"verdict{css}\"><h1>Game day: <span>{Html.Escape(Words(summary))}</span></h1>\n");
+        string css = summary.IsSuccess ? string.Empty : summary.Verdict is "undecided" or "states-unknown" ? " open" : " bad";
+        body.Append(CultureInfo.InvariantCulture, $"<section class=\"verdict{css}\"><h1>Game day: <span>{Html.Escape(Headline(summary))}</span></h1>\n");
         body.Append(CultureInfo.InvariantCulture,
             $"<p class=\"soft\">{summary.StartedUtc:yyyy-MM-dd HH:mm:ss} UTC, {summary.Nodes.Count} {(summary.Nodes.Count == 1 ? "node" : "nodes")}, "
-            + $"{summary.Options.Clients} clients, {summary.DrivenUs / 1e6:0.0} s</p>\n<div class=\"facts\">");
+            + $"{summary.Options.Clients} clients, {summary.DurationUs / 1e6:0.0} s</p>\n<div class=\"facts\">");
         foreach ((string value, string label) in Facts(summary))
         {
             body.Append(CultureInfo.InvariantCulture, $"<div><b>{Html.Escape(value)}</b><span>{Html.Escape(label)}</span></div>");
         }
 
         body.Append("</div>\n");
-        foreach (string sentence in Breaches(summary).Append(Meaning).Append(Unanswered(summary)).Concat(Troubles(summary)).OfType<string>())
+        foreach (string sentence in RuleViolations(summary).Append(Definition).Append(ExplainFailures(summary)).Concat(Problems(summary)).OfType<string>())
         {
             body.Append(CultureInfo.InvariantCulture, $"<p class=\"why\">{Html.Escape(sentence)}</p>");
         }
 
         body.Append("</section>\n").Append(HistoryPage.Sections(summary.Result, summary.History, CheckRun.UnitsPerSecond));
         body.Append("<section><h2>Over time</h2><div class=\"scroll\">").Append(CheckCharts.Svg(summary));
-        body.Append("</div><div class=\"legend\"><span><i style=\"background:var(--ok)\"></i>answered</span><span><i "
-            + "style=\"background:var(--dropped)\"></i>refused: nothing was changed</span><span><i style=\"background:var(--unknown)\"></i>no answer: a "
+        body.Append("</div><div class=\"legend\"><span><i style=\"background:var(--ok)\"></i>succeeded</span><span><i "
+            + "style=\"background:var(--dropped)\"></i>refused: nothing was changed</span><span><i style=\"background:var(--unknown)\"></i>no response: a "
             + "write may have happened or not</span><span><i class=\"hatch\"></i>a fault was in place</span></div></section>\n");
         AppendOutcomes(body, summary);
         AppendLeaders(body, summary);
         AppendFaults(body, summary);
         AppendStates(body, summary);
         AppendHow(body, summary);
-        return HistoryPage.Frame($"RaftStore check: {Words(summary)}", body.ToString());
+        return HistoryPage.Frame($"RaftStore check: {Headline(summary)}", body.ToString());
     }
 
     /// <summary>The result as text.</summary>
     public static string ToText(CheckSummary summary)
     {
         StringBuilder text = new();
-        text.Append(CultureInfo.InvariantCulture, $"{Words(summary)}\n");
+        text.Append(CultureInfo.InvariantCulture, $"{Headline(summary)}\n");
         if (summary.Leaders.Count > 0)
         {
             text.Append(CultureInfo.InvariantCulture, $"  leaders: {string.Join(", ", summary.Leaders.Select(led => Escape.Line(led.Leader)))}\n");
@@ -64,9 +64,9 @@ internal static class CheckReport
             text.Append(CultureInfo.InvariantCulture, $"  {label}: {value}\n");
         }
 
-        foreach (string trouble in Troubles(summary).Concat(Breaches(summary)))
+        foreach (string problem in Problems(summary).Concat(RuleViolations(summary)))
         {
-            text.Append(CultureInfo.InvariantCulture, $"  {Escape.Line(trouble)}\n");
+            text.Append(CultureInfo.InvariantCulture, $"  {Escape.Line(problem)}\n");
         }
 
         foreach (Violation violation in summary.Result.Violations)
@@ -86,7 +86,7 @@ internal static class CheckReport
         json.WriteNumber("notApplied", summary.CountOf(OperationOutcome.NotApplied));
         json.WriteNumber("unknown", summary.CountOf(OperationOutcome.Unknown));
         json.WriteNumber("keys", summary.Result.Keys);
-        json.WriteNumber("drivenMs", summary.DrivenUs / 1000);
+        json.WriteNumber("drivenMs", summary.DurationUs / 1000);
         json.WriteNumber("longestWithoutWriteMs", (summary.LongestGap.ToUs - summary.LongestGap.FromUs) / 1000);
         json.WriteNumber("checkMs", (long)summary.Result.Elapsed.TotalMilliseconds);
         json.WriteNumber("faults", summary.Faults.Count);
@@ -118,7 +118,7 @@ internal static class CheckReport
 
         json.WriteEndObject();
         json.WriteStartArray("violations");
-        foreach (RuleViolation violation in summary.Coordination.Breaches)
+        foreach (RuleViolation violation in summary.Coordination.RuleViolations)
         {
             json.WriteStartObject();
             json.WriteString("key", violation.Subject);
@@ -138,9 +138,9 @@ internal static class CheckReport
 
         json.WriteEndArray();
         json.WriteStartArray("troubles");
-        foreach (string trouble in Troubles(summary))
+        foreach (string problem in Problems(summary))
         {
-            json.WriteStringValue(trouble);
+            json.WriteStringValue(problem);
         }
 
         json.WriteEndArray();
@@ -148,12 +148,12 @@ internal static class CheckReport
     });
 
     /// <summary>The verdict, and whether the requested faults were missing.</summary>
-    private static string Words(CheckSummary summary) => VerdictWords(summary)
+    private static string Headline(CheckSummary summary) => VerdictText(summary)
         + (summary.LacksFaults ? "; but none of the requested faults happened" : string.Empty);
 
-    private static string VerdictWords(CheckSummary summary) => summary.Verdict switch
+    private static string VerdictText(CheckSummary summary) => summary.Verdict switch
     {
-        "linearizable" => summary.LeftOut.Count == 0 ? "linearizable, and all nodes have the same state" : "linearizable, and all voters have the same state",
+        "linearizable" => summary.Skipped.Count == 0 ? "linearizable, and all nodes have the same state" : "linearizable, and all voters have the same state",
         "not-linearizable" => "not linearizable",
         "coordination-wrong" => "a lease, a session or a lock broke a rule",
         "undecided" => "undecided: the search took too long",
@@ -165,12 +165,13 @@ internal static class CheckReport
 
     private static IEnumerable<(string Value, string Label)> Facts(CheckSummary summary)
     {
-        int answered = summary.CountOf(OperationOutcome.Ok);
-        double seconds = Math.Max(0.001, summary.DrivenUs / 1e6);
+        int succeeded = summary.CountOf(OperationOutcome.Ok);
+        double seconds = Math.Max(0.001, summary.DurationUs / 1e6);
         yield return (Number(summary.History.Count), "operations");
         yield return (Number(summary.WatchedChanges), "changes seen by a watch");
-        yield return (Number((long)(answered / seconds)), "answered a second");
-        yield return (string.Create(CultureInfo.InvariantCulture, $"{100.0 * answered / Math.Max(1, summary.History.Count):0.00} %"), "answered");
+        yield return (Number((long)(succeeded / seconds)), "successes per second");
+        yield return (string.Create(CultureInfo.InvariantCulture, $"{100.0 * succeeded / Math.Max(1, summary.History.Count):0.00} %"),
+            "succeeded");
         yield return (Number(summary.History.Count(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Unknown)),
             "writes with an unknown outcome");
         yield return (Number(summary.Faults.Count), "faults");
@@ -188,22 +189,22 @@ internal static class CheckReport
         }
     }
 
-    private static IEnumerable<string> Breaches(CheckSummary summary) => summary.Coordination.Breaches.Select(violation => violation.Text);
+    private static IEnumerable<string> RuleViolations(CheckSummary summary) => summary.Coordination.RuleViolations.Select(violation => violation.Text);
 
-    private static string? Unanswered(CheckSummary summary) => summary.CountOf(OperationOutcome.Ok) == summary.History.Count ? null
-        : "Not every request was answered: a node that is down, cut off or without a leader refuses or stays silent. That costs time, not data: a cluster "
-            + "may be unavailable for a moment, but never wrong.";
+    private static string? ExplainFailures(CheckSummary summary) => summary.CountOf(OperationOutcome.Ok) == summary.History.Count ? null
+        : "Not every request succeeded: a node that is down, partitioned or without a leader refuses requests or lets them time out. "
+            + "A cluster may be unavailable for a moment, but never wrong.";
 
-    private static IEnumerable<string> Troubles(CheckSummary summary)
+    private static IEnumerable<string> Problems(CheckSummary summary)
     {
         if (summary.Result.KeysGivenUp.Count > 0)
         {
             yield return $"The search took too long for {string.Join(", ", summary.Result.KeysGivenUp.Take(10))}, so the result is unknown there.";
         }
 
-        if (summary.States.Trouble is { } trouble)
+        if (summary.States.Problem is { } problem)
         {
-            yield return $"The states could not be compared: {trouble}.";
+            yield return $"The states could not be compared: {problem}.";
         }
 
         if (summary.Coordination.Unchecked.Count > 0)
@@ -217,12 +218,12 @@ internal static class CheckReport
                 + $"{string.Join(", ", summary.Options.Faults.Distinct().Select(fault => fault.ToString().ToLowerInvariant()))}.";
         }
 
-        foreach (CheckLeftOut member in summary.LeftOut)
+        foreach (SkippedMember member in summary.Skipped)
         {
-            yield return $"{member.Words}.";
+            yield return $"{member.Message}.";
         }
 
-        foreach (string one in summary.Troubles)
+        foreach (string one in summary.Problems)
         {
             yield return one;
         }
@@ -230,8 +231,8 @@ internal static class CheckReport
 
     private static void AppendOutcomes(StringBuilder body, CheckSummary summary)
     {
-        body.Append("<section><h2>Operations</h2><div class=\"scroll\"><table><tr><th>what</th><th class=\"n\">answered</th><th class=\"n\">of these, "
-            + "condition not met</th><th class=\"n\">refused</th><th class=\"n\">no answer</th><th class=\"n\">median</th><th class=\"n\">99 % are "
+        body.Append("<section><h2>Operations</h2><div class=\"scroll\"><table><tr><th>what</th><th class=\"n\">succeeded</th><th class=\"n\">of these, "
+            + "condition not met</th><th class=\"n\">refused</th><th class=\"n\">no response</th><th class=\"n\">median</th><th class=\"n\">99 % are "
             + "faster</th></tr>");
         foreach (IGrouping<string, Operation> group in summary.History.GroupBy(NameOf).OrderBy(group => group.Key, StringComparer.Ordinal))
         {
@@ -271,7 +272,7 @@ internal static class CheckReport
             return;
         }
 
-        body.Append("<section><h2>Who led</h2><div class=\"scroll\"><table><tr><th>leader</th><th class=\"n\">term</th><th class=\"n\">since</th></tr>");
+        body.Append("<section><h2>Leaders</h2><div class=\"scroll\"><table><tr><th>leader</th><th class=\"n\">term</th><th class=\"n\">since</th></tr>");
         foreach (Leadership led in summary.Leaders.Take(MaxFaults))
         {
             body.Append(CultureInfo.InvariantCulture,

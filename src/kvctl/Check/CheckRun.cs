@@ -10,14 +10,14 @@ using Operation = RaftStore.Verification.Operation;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Runs clients and faults, ends the faults, and checks what the clients were told.</summary>
+/// <summary>Runs clients and faults, heals the faults, and checks the recorded history.</summary>
 internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMembers members)
 {
     /// <summary>Units of the history's clock per second: microseconds.</summary>
     public const long UnitsPerSecond = 1_000_000;
 
     /// <summary>How long to try to delete its keys and revoke its leases.</summary>
-    private static readonly TimeSpan MaxCleanUp = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
     private readonly Stopwatch _clock = new();
     private readonly LeaderLog _leaders = new();
@@ -56,9 +56,9 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
         using WatchCheck watch = new(session.Client, options.Prefix);
         await watch.BeginAsync(cancellationToken);
-        long drivenUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
+        long durationUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
 
-        // Any lease makes the log grow every second, and the states can only be compared while it stands still.
+        // Any lease makes the log grow every second, and the states can only be compared while the log is idle.
         _revocations.AddRange(coordination.OpenLeases.Select(RevokeAsync));
         if (faults.Refusal is { } refusal)
         {
@@ -66,30 +66,30 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
 
         // An interrupted run is only shorter: what was recorded is still checked.
-        List<string> troubles = [.. faults.Troubles];
+        List<string> problems = [.. faults.Problems];
         if (cancellationToken.IsCancellationRequested)
         {
-            troubles.Add(string.Create(CultureInfo.InvariantCulture, $"interrupted after {drivenUs / UnitsPerSecond} s"));
+            problems.Add(string.Create(CultureInfo.InvariantCulture, $"interrupted after {durationUs / UnitsPerSecond} s"));
             session.Note("check: interrupted; checking what was recorded so far");
         }
 
         if (load.IsFull)
         {
-            troubles.Add(string.Create(CultureInfo.InvariantCulture,
-                $"ended after {drivenUs / UnitsPerSecond} s with {options.MaxOperations} operations. To run longer, lower --rate or raise --max-operations"));
+            problems.Add(string.Create(CultureInfo.InvariantCulture,
+                $"ended after {durationUs / UnitsPerSecond} s with {options.MaxOperations} operations. To run longer, lower --rate or raise --max-operations"));
         }
 
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
-        var aftermath = new Aftermath(session.Io.Error, connections);
-        StateComparison states = await aftermath.RunAsync(workers[0], options.Keys, wasInterrupted ? Aftermath.MaxInterruptedTime : Aftermath.MaxTime,
+        var finalReads = new FinalReads(session.Io.Error, connections);
+        StateComparison states = await finalReads.RunAsync(workers[0], options.Keys, wasInterrupted ? FinalReads.MaxInterruptedTime : FinalReads.MaxTime,
             wasInterrupted ? CancellationToken.None : cancellationToken);
-        troubles.AddRange(aftermath.Troubles);
+        problems.AddRange(finalReads.Problems);
         Operation[] history = [.. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt)];
-        IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : Aftermath.MaxTime);
-        troubles.AddRange(missed);
-        if (watch.Trouble is { } unwatched)
+        IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : FinalReads.MaxTime);
+        problems.AddRange(missed);
+        if (watch.Problem is { } unwatched)
         {
-            troubles.Add(unwatched);
+            problems.Add(unwatched);
         }
 
         session.Note(string.Create(CultureInfo.InvariantCulture, $"check: looking for an order that explains all {history.Length} operations"));
@@ -98,19 +98,19 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         {
             Options = options,
             Nodes = members.Nodes,
-            LeftOut = members.LeftOut,
+            Skipped = members.Skipped,
             Version = version,
             StartedUtc = started,
-            DrivenUs = drivenUs,
+            DurationUs = durationUs,
             History = history,
             Faults = faults.Spans,
-            Leaders = [.. _leaders.All.Where(leadership => leadership.FromUs < drivenUs)],
+            Leaders = [.. _leaders.All.Where(leadership => leadership.FromUs < durationUs)],
             Result = result,
-            States = states.Without(members.LeftOut),
+            States = states.Without(members.Skipped),
             IsWatchWrong = missed.Count > 0,
             WatchedChanges = watch.Count,
-            Coordination = coordination.Judge(),
-            Troubles = troubles,
+            Coordination = coordination.Evaluate(),
+            Problems = problems,
         }.WithGap();
     }
 
@@ -119,28 +119,28 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     private async Task<long> DriveAsync(
         CheckLoad load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
     {
-        long drivenUs = 0;
-        using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.GivenUp);
+        long durationUs = 0;
+        using var loadOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.Aborted);
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var faultsOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var finished = new CancellationTokenSource();
-        load.OnFull = enough.Cancel;
+        load.OnFull = loadOver.Cancel;
         _clock.Start();
         Task progress = ShowProgressAsync(load, faults, finished.Token);
         Task driving = Task.WhenAll(workers.Select(worker => Task.Run(() => worker.RunAsync(over.Token), CancellationToken.None)));
         Task coordinating = coordination.RunAsync(over.Token);
-        Task hurting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(faultsOver.Token);
+        Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(faultsOver.Token);
         try
         {
-            await CheckLoad.PassAsync(options.Duration, enough.Token);
-            drivenUs = NodeConnection.NowUs(_clock);
+            await CheckLoad.DelayAsync(options.Duration, loadOver.Token);
+            durationUs = NodeConnection.NowUs(_clock);
         }
         finally
         {
             // Faults end first, so that the clients also see the cluster recover.
             await faultsOver.CancelAsync();
-            await hurting;
-            drivenUs = load.IsFull ? drivenUs : NodeConnection.NowUs(_clock);
+            await injecting;
+            durationUs = load.IsFull ? durationUs : NodeConnection.NowUs(_clock);
             await over.CancelAsync();
             await Task.WhenAll(driving, coordinating);
             load.OnFull = null;
@@ -148,7 +148,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             await progress;
         }
 
-        return drivenUs;
+        return durationUs;
     }
 
     private static async Task<string?> VersionOfAsync(NodeConnection node, CancellationToken cancellationToken) =>
@@ -172,12 +172,12 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         long before = 0;
         while (!stop.IsCancellationRequested)
         {
-            await CheckLoad.PassAsync(TimeSpan.FromSeconds(1), stop);
+            await CheckLoad.DelayAsync(TimeSpan.FromSeconds(1), stop);
             long done = load.Done;
             await session.Io.Error.WriteLineAsync(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{_clock.Elapsed.TotalSeconds,5:0} s {done - before,6} op/s   {done} answered, {load.NotApplied} refused, {load.Unknown} without "
-                    + $"an answer{(faults.Now is { } now ? "   " + now : string.Empty)}"));
+                $"{_clock.Elapsed.TotalSeconds,5:0} s {done - before,6} op/s   {done} succeeded, {load.NotApplied} refused, {load.Unknown} without "
+                    + $"a response{(faults.Now is { } now ? "   " + now : string.Empty)}"));
             before = done;
         }
     }
@@ -195,7 +195,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
 
     private async Task CleanUpAsync(Func<CancellationToken, Task> removeAsync, string noteIfFailed)
     {
-        using var limit = new CancellationTokenSource(MaxCleanUp);
+        using var limit = new CancellationTokenSource(CleanupTimeout);
         while (true)
         {
             try
@@ -213,7 +213,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
                 }
             }
 
-            await CheckLoad.PassAsync(TimeSpan.FromMilliseconds(500), limit.Token);
+            await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(500), limit.Token);
         }
     }
 }

@@ -3,7 +3,7 @@ using System.Net.Security;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>The kinds of faults.</summary>
+/// <summary>The faults of <c>check --chaos</c>.</summary>
 internal enum FaultKind
 {
     /// <summary>A node is killed and started again.</summary>
@@ -30,16 +30,16 @@ internal sealed record CheckRunOptions
 {
     public const int DefaultMaxOperations = 4_000_000;
 
-    /// <summary>The most operations of a run. The history is kept in memory, with about 300 bytes each.</summary>
+    /// <summary>The maximum number of operations. The history is kept in memory, with about 300 bytes each.</summary>
     public int MaxOperations { get; init; } = DefaultMaxOperations;
 
     /// <summary>How long the clients run.</summary>
     public required TimeSpan Duration { get; init; }
 
-    /// <summary>How to use TLS; null for the system's way.</summary>
+    /// <summary>The TLS options; null for the system's defaults.</summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
 
-    /// <summary>Who the user is; null for nobody.</summary>
+    /// <summary>The <c>Authorization</c> header; null to send none.</summary>
     public AuthenticationHeaderValue? Authorization { get; init; }
 
     /// <summary>The faults to inject meanwhile; may be empty.</summary>
@@ -54,10 +54,10 @@ internal sealed record CheckRunOptions
     /// <summary>The number of keys that are written repeatedly.</summary>
     public required int Keys { get; init; }
 
-    /// <summary>The most requests per second of all clients together; 0 for no limit.</summary>
+    /// <summary>The maximum requests per second of all clients together; 0 for no limit.</summary>
     public required int Rate { get; init; }
 
-    /// <summary>How long a client waits for an answer. After that, the outcome of a write is unknown.</summary>
+    /// <summary>How long a client waits for a response. After that, the outcome of a write is unknown.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
     /// <summary>The HTML file to write.</summary>
@@ -83,29 +83,22 @@ internal sealed record CheckRunOptions
 }
 
 /// <summary>A node that receives requests.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Endpoint">Its client address.</param>
-/// <param name="IsLearner">Whether it has no vote.</param>
 internal sealed record CheckNode(string Name, Uri Endpoint, bool IsLearner = false);
 
 /// <summary>A member that receives no requests, because its client address is not known.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="IsLearner">Whether it has no vote.</param>
-internal sealed record CheckLeftOut(string Name, bool IsLearner)
+internal sealed record SkippedMember(string Name, bool IsLearner)
 {
     /// <summary>The sentence for the report.</summary>
-    public string Words => $"{Name}{(IsLearner ? ", a learner," : string.Empty)} is left out: its client address is not known, so it gets no requests "
+    public string Message => $"{Name}{(IsLearner ? ", a learner," : string.Empty)} is left out: its client address is not known, so it gets no requests "
         + $"and its state is not compared";
 }
 
 /// <summary>The members of the cluster.</summary>
 /// <param name="Nodes">Those that receive requests; at least one.</param>
-/// <param name="LeftOut">The others.</param>
-internal sealed record CheckMembers(IReadOnlyList<CheckNode> Nodes, IReadOnlyList<CheckLeftOut> LeftOut);
+/// <param name="Skipped">The others.</param>
+internal sealed record CheckMembers(IReadOnlyList<CheckNode> Nodes, IReadOnlyList<SkippedMember> Skipped);
 
 /// <summary>A fault and its time, in microseconds of the run.</summary>
-/// <param name="Kind">Its kind.</param>
 /// <param name="What">In words, such as "n1 | n2, n3".</param>
-/// <param name="FromUs">Its start.</param>
-/// <param name="ToUs">Its end.</param>
 internal sealed record FaultSpan(FaultKind Kind, string What, long FromUs, long ToUs);

@@ -11,7 +11,7 @@ internal sealed record CheckSummary
     public required IReadOnlyList<CheckNode> Nodes { get; init; }
 
     /// <summary>The members that got no requests.</summary>
-    public IReadOnlyList<CheckLeftOut> LeftOut { get; init; } = [];
+    public IReadOnlyList<SkippedMember> Skipped { get; init; } = [];
 
     /// <summary>The version of the nodes; null if unknown.</summary>
     public required string? Version { get; init; }
@@ -19,13 +19,13 @@ internal sealed record CheckSummary
     public required DateTime StartedUtc { get; init; }
 
     /// <summary>How long the clients ran, in microseconds.</summary>
-    public required long DrivenUs { get; init; }
+    public required long DurationUs { get; init; }
 
     public required IReadOnlyList<Operation> History { get; init; }
 
     public required IReadOnlyList<FaultSpan> Faults { get; init; }
 
-    /// <summary>Who led while the clients ran; empty if no answer said so.</summary>
+    /// <summary>The leaders during the run; empty if no response named one.</summary>
     public IReadOnlyList<Leadership> Leaders { get; init; } = [];
 
     public required CheckResult Result { get; init; }
@@ -42,7 +42,7 @@ internal sealed record CheckSummary
     public CoordinationResult Coordination { get; init; } = new([], [], []);
 
     /// <summary>Problems other than violations.</summary>
-    public required IReadOnlyList<string> Troubles { get; init; }
+    public required IReadOnlyList<string> Problems { get; init; }
 
     /// <summary>The longest time without an acknowledged write while the clients ran, in microseconds of the run.</summary>
     public (long FromUs, long ToUs) LongestGap { get; private init; }
@@ -51,14 +51,14 @@ internal sealed record CheckSummary
     public string Verdict => Result.Verdict switch
     {
         Verification.Verdict.NotLinearizable => "not-linearizable",
-        _ when Coordination.Breaches.Count > 0 => "coordination-wrong",
+        _ when Coordination.RuleViolations.Count > 0 => "coordination-wrong",
         Verification.Verdict.GaveUp => "undecided",
         _ when IsWatchWrong => "watch-wrong",
         _ => States.AreEqual switch { true => "linearizable", false => "states-differ", null => "states-unknown" },
     };
 
     /// <summary>Whether everything was checked and correct.</summary>
-    public bool IsGood => Verdict == "linearizable";
+    public bool IsSuccess => Verdict == "linearizable";
 
     /// <summary>Whether faults were requested and none happened.</summary>
     public bool LacksFaults => Options.Faults.Count > 0 && Faults.Count == 0;
@@ -71,8 +71,8 @@ internal sealed record CheckSummary
     {
         long last = 0;
         (long From, long To) longest = (0, 0);
-        foreach (long at in History.Where(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Ok && operation.CompletedAt <= DrivenUs)
-            .Select(operation => operation.CompletedAt).Order().Append(DrivenUs))
+        foreach (long at in History.Where(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Ok && operation.CompletedAt <= DurationUs)
+            .Select(operation => operation.CompletedAt).Order().Append(DurationUs))
         {
             longest = at - last > longest.To - longest.From ? (last, at) : longest;
             last = at;

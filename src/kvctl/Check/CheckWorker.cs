@@ -4,7 +4,7 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>One client of a check. Sends one request at a time to a random node, and records the answers. Not thread-safe.</summary>
+/// <summary>One client of a check. Sends one request at a time to a random node, and records the responses. Not thread-safe.</summary>
 internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int number)
 {
     private readonly Random _random = new(unchecked((options.Seed * 1_000_003) + number));
@@ -12,42 +12,42 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
     private long _newestRevision;
     private int _written;
 
-    /// <summary>The requests of this client and their answers.</summary>
+    /// <summary>The requests of this client and their responses.</summary>
     public List<Operation> History { get; } = [];
 
     public async Task RunAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested && await load.TakeTurnAsync(stop))
         {
-            NodeConnection? node = DrawNode();
+            NodeConnection? node = PickNode();
             if (node is null)
             {
-                await CheckLoad.PassAsync(TimeSpan.FromMilliseconds(10), stop);
+                await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(10), stop);
                 continue;
             }
 
             int key = _random.Next(options.Keys);
 
-            // The last request still gets its answer after the stop. Cancelling it would make its outcome unknown.
-            Operation ended = await node.RunAsync(Draw(key), CancellationToken.None);
-            Keep(ended, key);
+            // The last request still gets its response after the stop. Cancelling it would make its outcome unknown.
+            Operation ended = await node.RunAsync(NextOperation(key), CancellationToken.None);
+            Record(ended, key);
             if (ended.Outcome != OperationOutcome.Ok)
             {
-                // A node without a leader refuses at once. Asking it in a tight loop would only waste CPU time.
-                await CheckLoad.PassAsync(TimeSpan.FromMilliseconds(5), stop);
+                // A node without a leader refuses at once. Retrying in a tight loop would only waste CPU time.
+                await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(5), stop);
             }
         }
     }
 
-    /// <summary>Reads a key at a node. False if there was no answer.</summary>
+    /// <summary>Reads a key at a node. False if there was no response.</summary>
     public async Task<bool> ReadAsync(NodeConnection node, int key, CancellationToken stop)
     {
-        Operation ended = await node.RunAsync(Blank(OperationKind.Get, load.RegisterKey(key)), stop);
-        Keep(ended, key);
+        Operation ended = await node.RunAsync(NewOperation(OperationKind.Get, load.RegisterKey(key)), stop);
+        Record(ended, key);
         return ended.Outcome == OperationOutcome.Ok;
     }
 
-    private void Keep(Operation ended, int key)
+    private void Record(Operation ended, int key)
     {
         History.Add(ended);
         load.Count(ended);
@@ -64,9 +64,10 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
         }
     }
 
-    /// <summary>A node to ask; null if none is likely to answer. No node gets more than its share of the clients, so that one that hangs does not block
+    /// <summary>The node for the next request; null if all are busy or backing off. No node gets more than its share of the clients, so that one that hangs
+    /// does not block
     /// them all.</summary>
-    private NodeConnection? DrawNode()
+    private NodeConnection? PickNode()
     {
         IReadOnlyList<NodeConnection> nodes = load.Nodes;
         int share = (options.Clients / nodes.Count) + 1;
@@ -74,7 +75,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
         for (int i = 0; i < nodes.Count; i++)
         {
             NodeConnection node = nodes[(first + i) % nodes.Count];
-            if (node.UnderWay < share && node.QuietUntilUs <= load.NowUs)
+            if (node.InFlight < share && node.BackoffUntilUs <= load.NowUs)
             {
                 return node;
             }
@@ -83,31 +84,32 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
         return null;
     }
 
-    private Operation Draw(int key)
+    private Operation NextOperation(int key)
     {
-        Operation put = Blank(OperationKind.Put, load.RegisterKey(key)) with { Value = NextValue() };
+        Operation put = NewOperation(OperationKind.Put, load.RegisterKey(key)) with { Value = NextValue() };
         return _random.Next(100) switch
         {
             < 30 => put,
-            < 62 => Blank(OperationKind.Get, load.RegisterKey(key)),
+            < 62 => NewOperation(OperationKind.Get, load.RegisterKey(key)),
             < 72 => put with { Condition = Precondition.IfRevision(_seenRevisions[key]) },
             < 75 => put with { Condition = Precondition.IfAbsent },
             < 77 => put with { Condition = Precondition.IfExists },
-            < 81 => Blank(OperationKind.Delete, load.RegisterKey(key)),
-            < 83 => Blank(OperationKind.Delete, load.RegisterKey(key)) with { Condition = Precondition.IfRevision(Math.Max(1, _seenRevisions[key])) },
-            < 85 => Blank(OperationKind.Get, load.RegisterKey(key)) with { AtRevision = PastRevision() },
-            < 88 => Blank(OperationKind.Range, load.RegisterKey(0)) with { End = load.RegistersEnd },
-            < 89 => Blank(OperationKind.Range, load.RegisterKey(0)) with { End = load.RegistersEnd, AtRevision = PastRevision() },
-            < 96 => Blank(OperationKind.Put, load.NextMember()) with { Value = NextValue(), Condition = Precondition.IfAbsent },
-            < 97 => Blank(OperationKind.Delete, load.RecentMember(_random)),
-            _ => BlankShard(load.RecentShard(_random)),
+            < 81 => NewOperation(OperationKind.Delete, load.RegisterKey(key)),
+            < 83 => NewOperation(OperationKind.Delete, load.RegisterKey(key)) with { Condition = Precondition.IfRevision(Math.Max(1, _seenRevisions[key])) },
+            < 85 => NewOperation(OperationKind.Get, load.RegisterKey(key)) with { AtRevision = PastRevision() },
+            < 88 => NewOperation(OperationKind.Range, load.RegisterKey(0)) with { End = load.RegistersEnd },
+            < 89 => NewOperation(OperationKind.Range, load.RegisterKey(0)) with { End = load.RegistersEnd, AtRevision = PastRevision() },
+            < 96 => NewOperation(OperationKind.Put, load.NextMember()) with { Value = NextValue(), Condition = Precondition.IfAbsent },
+            < 97 => NewOperation(OperationKind.Delete, load.RecentMember(_random)),
+            _ => ListShard(load.RecentShard(_random)),
         };
     }
 
     /// <summary>Lists the keys of a set: all that begin with its name and a slash. The character after the slash is the digit zero.</summary>
-    private Operation BlankShard(string shard) => Blank(OperationKind.Range, shard) with { End = shard[..^1] + "0" };
+    private Operation ListShard(string shard) => NewOperation(OperationKind.Range, shard) with { End = shard[..^1] + "0" };
 
-    private Operation Blank(OperationKind kind, string key) => new() { Client = number, Kind = kind, Key = key, InvokedAt = 0, Outcome = OperationOutcome.Ok };
+    private Operation NewOperation(OperationKind kind, string key) =>
+        new() { Client = number, Kind = kind, Key = key, InvokedAt = 0, Outcome = OperationOutcome.Ok };
 
     private string NextValue() => string.Create(CultureInfo.InvariantCulture, $"c{number}.{++_written}");
 
@@ -142,7 +144,7 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
     /// <summary>Called when it <see cref="IsFull"/>; perhaps more than once.</summary>
     public Action? OnFull { get; set; }
 
-    /// <summary>The number of answered operations so far.</summary>
+    /// <summary>The number of successful operations so far.</summary>
     public long Done => Volatile.Read(ref _done);
 
     public long NotApplied => Volatile.Read(ref _notApplied);
@@ -153,7 +155,7 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
     public int Members => Volatile.Read(ref _members);
 
     /// <summary>Waits. Returns early, without an exception, if it is stopped.</summary>
-    public static async Task PassAsync(TimeSpan time, CancellationToken stop)
+    public static async Task DelayAsync(TimeSpan time, CancellationToken stop)
     {
         try
         {
@@ -177,7 +179,7 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
         long turn = Interlocked.Increment(ref _turns);
         if (options.Rate > 0 && (turn * 1_000_000 / options.Rate) - NowUs is > 0 and long earlyUs)
         {
-            await PassAsync(TimeSpan.FromMicroseconds(earlyUs), stop);
+            await DelayAsync(TimeSpan.FromMicroseconds(earlyUs), stop);
         }
 
         if (turn > options.MaxOperations)

@@ -15,7 +15,7 @@ internal static class ClusterScript
 
     /// <summary>Runs the script: the file itself if it is executable, else with bash. The environment tells it the node's address.</summary>
     /// <returns>What went wrong, or null; and whether it is certain that nothing was done.</returns>
-    public static async Task<(string? Wrong, bool DidNothing)> RunAsync(string path, string verb, CheckNode node)
+    public static async Task<(string? Error, bool DidNothing)> RunAsync(string path, string verb, CheckNode node)
     {
         string called = $"{path} {verb} {node.Name}";
         try
@@ -26,10 +26,10 @@ internal static class ClusterScript
             string error = await process.StandardError.ReadToEndAsync();
             await output;
             await process.WaitForExitAsync();
-            string said = string.Join(' ', error.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));
+            string message = string.Join(' ', error.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));
             return process.ExitCode == 0
                 ? (null, false)
-                : ($"{called}: {(said.Length > 0 ? Escape.Line(said) : $"exit code {process.ExitCode}")}", process.ExitCode == Refused);
+                : ($"{called}: {(message.Length > 0 ? Escape.Line(message) : $"exit code {process.ExitCode}")}", process.ExitCode == Refused);
         }
         catch (Win32Exception exception)
         {

@@ -2,7 +2,7 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Runs the clients of leases, sessions and one lock, and has the models judge their answers.</summary>
+/// <summary>Runs the clients of leases, sessions and one lock, and checks their responses against the models.</summary>
 internal sealed class CoordinationCheck
 {
     /// <summary>Their keys are in this folder of the run's prefix.</summary>
@@ -11,19 +11,19 @@ internal sealed class CoordinationCheck
     /// <summary>Clients of each kind. With three, a lock has a holder and a queue.</summary>
     private const int ClientsPerKind = 3;
 
-    /// <summary>The most breaches of one rule that are reported.</summary>
-    private const int MaxBreachesPerRule = 3;
+    /// <summary>The maximum number of reported violations of one rule.</summary>
+    private const int MaxViolationsPerRule = 3;
 
-    private readonly List<CoordinationClient> _clients = [];
+    private readonly List<CoordinationWorker> _clients = [];
 
     public CoordinationCheck(CheckRunOptions options, CheckLoad load)
     {
         Random seeds = new(options.Seed);
         for (int i = 0; i < ClientsPerKind; i++)
         {
-            _clients.Add(new LeaseUser(load, seeds.Next(), $"{options.Prefix}{Folder}lease/"));
-            _clients.Add(new SessionUser(load, seeds.Next(), $"{options.Prefix}{Folder}session/"));
-            _clients.Add(new LockUser(load, seeds.Next(), $"{options.Prefix}{Folder}lock"));
+            _clients.Add(new LeaseWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lease/"));
+            _clients.Add(new SessionWorker(load, seeds.Next(), $"{options.Prefix}{Folder}session/"));
+            _clients.Add(new LockWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lock"));
         }
     }
 
@@ -32,24 +32,24 @@ internal sealed class CoordinationCheck
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(_clients.Select(client => Task.Run(() => client.RunAsync(stop), CancellationToken.None)));
 
-    /// <summary>Judges the answers. The clients must have stopped.</summary>
-    public CoordinationResult Judge()
+    /// <summary>Checks the responses. The clients must have stopped.</summary>
+    public CoordinationResult Evaluate()
     {
-        Lifetime[] leases = TenuresOf<LeaseUser>();
-        Lifetime[] sessions = TenuresOf<SessionUser>();
-        Lifetime[] holds = TenuresOf<LockUser>();
+        Lifetime[] leases = LifetimesOf<LeaseWorker>();
+        Lifetime[] sessions = LifetimesOf<SessionWorker>();
+        Lifetime[] holds = LifetimesOf<LockWorker>();
         IEnumerable<RuleViolation> violations = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<RuleViolation>()
             .Concat(LockModel.Check(holds).Reverse());
         IGrouping<long, Exchange>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
             .Where(same => same.Any(write => write.IsDone))];
         (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length)];
         return new CoordinationResult(
-            [.. violations.GroupBy(violation => violation.Title).SelectMany(rule => rule.Take(MaxBreachesPerRule))],
+            [.. violations.GroupBy(violation => violation.Title).SelectMany(rule => rule.Take(MaxViolationsPerRule))],
             [
                 ("leases", "leases", leases.Length),
                 ("leasesExpired", "leases that expired", leases.Count(HasExpired)),
                 ("sessionWrites", "session writes", tries.Length),
-                ("sessionWritesRetried", "session writes retried after no answer",
+                ("sessionWritesRetried", "session writes retried after no response",
                     tries.Count(same => same.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == ExchangeOutcome.Unknown))),
                 ("lockGrants", "lock grants", holds.Length),
                 ("fencedWrites", "fenced writes applied", holds.SelectMany(Writes).Count(write => write.IsDone)),
@@ -64,12 +64,12 @@ internal sealed class CoordinationCheck
 
     private static IEnumerable<Exchange> Writes(Lifetime lifetime) => lifetime.Exchanges.Where(exchange => exchange.Kind == ExchangeKind.Write);
 
-    private Lifetime[] TenuresOf<T>() where T : CoordinationClient => [.. _clients.OfType<T>().SelectMany(client => client.Tenures)];
+    private Lifetime[] LifetimesOf<T>() where T : CoordinationWorker => [.. _clients.OfType<T>().SelectMany(client => client.Lifetimes)];
 }
 
 /// <summary>What the check of leases, sessions and locks found.</summary>
-/// <param name="Breaches">The first few breaches of each rule.</param>
+/// <param name="RuleViolations">The first few violations of each rule.</param>
 /// <param name="Counts">How much was checked, each with its name in JSON and its label for people.</param>
 /// <param name="Unchecked">Those of "leases", "sessions" and "locks" that no client could use.</param>
 internal sealed record CoordinationResult(
-    IReadOnlyList<RuleViolation> Breaches, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);
+    IReadOnlyList<RuleViolation> RuleViolations, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

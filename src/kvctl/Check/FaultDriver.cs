@@ -8,18 +8,18 @@ namespace RaftStore.Kvctl.Check;
 internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, RaftStoreClient client, Stopwatch clock, TextWriter log)
     : IDisposable
 {
-    /// <summary>The most problems that are reported one by one.</summary>
-    private const int MaxTroubles = 50;
+    /// <summary>The maximum number of problems in the report.</summary>
+    private const int MaxProblems = 50;
 
     /// <summary>How long the check tries to end a fault.</summary>
-    private static readonly TimeSpan HealTime = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan HealTimeout = TimeSpan.FromSeconds(30);
 
-    private readonly CancellationTokenSource _givenUp = new();
+    private readonly CancellationTokenSource _aborted = new();
     private readonly Random _random = new(options.Seed);
     private readonly List<FaultSpan> _spans = [];
     private readonly Stack<(string What, bool IsTriedOnce, Func<Task<string?>> Undo)> _undo = new();
-    private readonly List<string> _troubles = [];
-    private int _troublesLeftOut;
+    private readonly List<string> _problems = [];
+    private int _omittedProblems;
 
     /// <summary>The faults and their times. If a fault succeeded only in part, only that part is listed.</summary>
     public IReadOnlyList<FaultSpan> Spans => _spans;
@@ -28,17 +28,17 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     public string? Now { get; private set; }
 
     /// <summary>The faults that could not be started or ended; only the first ones if there are many.</summary>
-    public IEnumerable<string> Troubles => _troublesLeftOut == 0
-        ? _troubles : _troubles.Append($"and {_troublesLeftOut} more faults that could not be started or ended");
+    public IEnumerable<string> Problems => _omittedProblems == 0
+        ? _problems : _problems.Append($"and {_omittedProblems} more faults that could not be started or ended");
 
-    /// <summary>Why the script is useless: its first fault failed. Null if it works.</summary>
+    /// <summary>The error if the script failed at its first fault; otherwise null.</summary>
     public string? Refusal { get; private set; }
 
     /// <summary>Cancelled as soon as <see cref="Refusal"/> is set.</summary>
-    public CancellationToken GivenUp => _givenUp.Token;
+    public CancellationToken Aborted => _aborted.Token;
 
     /// <inheritdoc/>
-    public void Dispose() => _givenUp.Dispose();
+    public void Dispose() => _aborted.Dispose();
 
     /// <summary>Runs until it is stopped or gives up, and then ends all faults.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -47,7 +47,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         {
             while (!stop.IsCancellationRequested && Refusal is null)
             {
-                await CheckLoad.PassAsync(Draw(1500, 3500), stop);
+                await CheckLoad.DelayAsync(RandomDuration(1500, 3500), stop);
                 if (!stop.IsCancellationRequested)
                 {
                     await DoAsync(options.Faults[_random.Next(options.Faults.Count)], stop);
@@ -60,22 +60,22 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         }
     }
 
-    /// <summary>Ends all remaining faults. Tries each for <see cref="HealTime"/>.</summary>
+    /// <summary>Ends all remaining faults. Tries each for <see cref="HealTimeout"/>.</summary>
     public async Task HealAsync()
     {
         while (_undo.TryPop(out (string What, bool IsTriedOnce, Func<Task<string?>> Undo) done))
         {
-            TimeSpan end = clock.Elapsed + HealTime;
-            string? wrong = await done.Undo();
-            while (wrong is not null && !done.IsTriedOnce && clock.Elapsed < end)
+            TimeSpan end = clock.Elapsed + HealTimeout;
+            string? error = await done.Undo();
+            while (error is not null && !done.IsTriedOnce && clock.Elapsed < end)
             {
                 await Task.Delay(500);
-                wrong = await done.Undo();
+                error = await done.Undo();
             }
 
-            if (wrong is not null)
+            if (error is not null)
             {
-                await TellAsync($"{done.What} could not be undone; check the node: {wrong}");
+                await ReportAsync($"{done.What} could not be undone; check the node: {error}");
             }
         }
     }
@@ -95,7 +95,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         };
         long from = NodeConnection.NowUs(clock);
         Now = $"{kind.ToString().ToLowerInvariant()} {what}";
-        (string Node, string? Wrong)[] asked = await (kind switch
+        (string Node, string? Error)[] results = await (kind switch
         {
             FaultKind.Kill => ScriptAsync(victims, "kill", "start"),
             FaultKind.Pause => ScriptAsync(victims, "pause", "resume"),
@@ -106,65 +106,65 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
             FaultKind.Stall => InjectAsync([.. victims.Select(node => (node, new FaultChange { StallLogMs = _random.Next(300, 2500) }))]),
             _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
         });
-        string[] hit = [.. asked.Where(one => one.Wrong is null).Select(one => one.Node)];
-        if (hit.Length < asked.Length)
+        string[] hit = [.. results.Where(one => one.Error is null).Select(one => one.Node)];
+        if (hit.Length < results.Length)
         {
-            await TellAsync(
+            await ReportAsync(
                 $"{Now} could not be done{(hit.Length > 0 ? $" but at {string.Join(", ", hit)}" : string.Empty)}: "
-                + $"{asked.First(one => one.Wrong is not null).Wrong}");
+                + $"{results.First(one => one.Error is not null).Error}");
         }
 
         if (hit.Length > 0)
         {
-            using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, GivenUp);
-            await CheckLoad.PassAsync(Draw(1000, 5000), pause.Token);
+            using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, Aborted);
+            await CheckLoad.DelayAsync(RandomDuration(1000, 5000), pause.Token);
         }
 
         await HealAsync();
         if (hit.Length > 0)
         {
-            _spans.Add(new FaultSpan(kind, hit.Length == asked.Length ? what : $"{what} (only at {string.Join(", ", hit)})", from,
+            _spans.Add(new FaultSpan(kind, hit.Length == results.Length ? what : $"{what} (only at {string.Join(", ", hit)})", from,
                 NodeConnection.NowUs(clock)));
         }
 
         Now = null;
     }
 
-    private async Task<(string Node, string? Wrong)[]> ScriptAsync(NodeConnection[] victims, string verb, string undo)
+    private async Task<(string Node, string? Error)[]> ScriptAsync(NodeConnection[] victims, string verb, string undo)
     {
-        List<(string Node, string? Wrong)> asked = [];
+        List<(string Node, string? Error)> results = [];
         foreach (NodeConnection victim in victims)
         {
-            (string? wrong, bool didNothing) = await ClusterScript.RunAsync(options.ScriptPath!, verb, victim.Node);
+            (string? error, bool didNothing) = await ClusterScript.RunAsync(options.ScriptPath!, verb, victim.Node);
             if (!didNothing)
             {
                 // A failed fault is undone too, but only tried once: it may have failed half way.
-                _undo.Push(($"{verb} {victim.Node.Name}", wrong is not null,
-                    async () => (await ClusterScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Wrong));
+                _undo.Push(($"{verb} {victim.Node.Name}", error is not null,
+                    async () => (await ClusterScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error));
             }
 
-            asked.Add((victim.Node.Name, wrong));
+            results.Add((victim.Node.Name, error));
         }
 
         // If the script fails at its first fault, it will fail at the others too.
-        if (_spans.Count == 0 && asked.TrueForAll(one => one.Wrong is not null))
+        if (_spans.Count == 0 && results.TrueForAll(one => one.Error is not null))
         {
-            Refusal = $"no fault could be injected: {asked[0].Wrong}";
-            await _givenUp.CancelAsync();
+            Refusal = $"no fault could be injected: {results[0].Error}";
+            await _aborted.CancelAsync();
         }
 
-        return [.. asked];
+        return [.. results];
     }
 
-    private async Task<(string Node, string? Wrong)[]> InjectAsync((NodeConnection Node, FaultChange Change)[] faults)
+    private async Task<(string Node, string? Error)[]> InjectAsync((NodeConnection Node, FaultChange Change)[] faults)
     {
         foreach ((NodeConnection node, _) in faults)
         {
             _undo.Push(($"the faults of {node.Node.Name}", false, () => TryAsync(() => client.Faults.HealAsync(node.Node.Endpoint))));
         }
 
-        string?[] wrong = await Task.WhenAll(faults.Select(fault => TryAsync(() => client.Faults.ChangeAsync(fault.Node.Node.Endpoint, fault.Change))));
-        return [.. faults.Select((fault, i) => (fault.Node.Node.Name, wrong[i]))];
+        string?[] error = await Task.WhenAll(faults.Select(fault => TryAsync(() => client.Faults.ChangeAsync(fault.Node.Node.Endpoint, fault.Change))));
+        return [.. faults.Select((fault, i) => (fault.Node.Node.Name, error[i]))];
     }
 
     /// <returns>The error, or null.</returns>
@@ -181,16 +181,16 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         }
     }
 
-    private async Task TellAsync(string trouble)
+    private async Task ReportAsync(string problem)
     {
-        await log.WriteLineAsync($"kvctl: check: {trouble}");
-        if (_troubles.Count < MaxTroubles)
+        await log.WriteLineAsync($"kvctl: check: {problem}");
+        if (_problems.Count < MaxProblems)
         {
-            _troubles.Add(trouble);
+            _problems.Add(problem);
         }
         else
         {
-            _troublesLeftOut++;
+            _omittedProblems++;
         }
     }
 
@@ -205,5 +205,5 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
     private static string Names(NodeConnection[] some) => string.Join(", ", some.Select(node => node.Node.Name).Order(StringComparer.Ordinal));
 
-    private TimeSpan Draw(int fromMs, int toMs) => TimeSpan.FromMilliseconds(_random.Next(fromMs, toMs));
+    private TimeSpan RandomDuration(int fromMs, int toMs) => TimeSpan.FromMilliseconds(_random.Next(fromMs, toMs));
 }

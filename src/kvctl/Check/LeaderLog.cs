@@ -2,13 +2,12 @@ using System.Globalization;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>One node's time as leader.</summary>
-/// <param name="Leader">Its name.</param>
+/// <summary>One leader's term.</summary>
 /// <param name="Term">The term that it leads.</param>
-/// <param name="FromUs">When an answer first named it, in microseconds of the run.</param>
+/// <param name="FromUs">When a response first named it, in microseconds of the run.</param>
 internal sealed record Leadership(string Leader, long Term, long FromUs);
 
-/// <summary>Who led when, as the nodes say in every answer.</summary>
+/// <summary>The history of leaders, from the headers of responses.</summary>
 internal sealed class LeaderLog
 {
     private readonly Lock _gate = new();
@@ -27,7 +26,7 @@ internal sealed class LeaderLog
         }
     }
 
-    /// <summary>Learns from the headers of an answer; null for a missing one.</summary>
+    /// <summary>Learns from the headers of a response; null for a missing one.</summary>
     public void Learn(string? leader, string? term, long nowUs)
     {
         if (string.IsNullOrEmpty(leader) || !long.TryParse(term, NumberStyles.None, CultureInfo.InvariantCulture, out long number)

@@ -9,13 +9,13 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Sends operations to one node and records exactly what it answers. Never retries and never asks another node, because the
+/// <summary>Sends operations to one node and records its exact responses. Never retries and never fails over, because the
 /// check is about the outcome of each single request. Thread-safe.</summary>
 internal sealed class NodeConnection : IDisposable
 {
     private readonly HttpClient _http;
     private readonly Stopwatch _clock;
-    private int _underWay;
+    private int _inFlight;
 
     public NodeConnection(CheckNode node, Stopwatch clock, TimeSpan timeout, SslClientAuthenticationOptions? tls = null,
         AuthenticationHeaderValue? authorization = null)
@@ -30,14 +30,14 @@ internal sealed class NodeConnection : IDisposable
 
     public CheckNode Node { get; }
 
-    /// <summary>Records the leader that each answer names; null to record nothing.</summary>
+    /// <summary>Records the leader that each response names; null to record nothing.</summary>
     public LeaderLog? Leaders { get; init; }
 
     /// <summary>The number of running requests.</summary>
-    public int UnderWay => Volatile.Read(ref _underWay);
+    public int InFlight => Volatile.Read(ref _inFlight);
 
-    /// <summary>Until when not to ask this node again, in microseconds of the run, because it did not answer.</summary>
-    public long QuietUntilUs { get; private set; }
+    /// <summary>The end of the backoff after a failed request, in microseconds of the run.</summary>
+    public long BackoffUntilUs { get; private set; }
 
     /// <summary>The time of the clock in microseconds.</summary>
     public static long NowUs(Stopwatch clock) => clock.Elapsed.Ticks / TimeSpan.TicksPerMicrosecond;
@@ -46,7 +46,7 @@ internal sealed class NodeConnection : IDisposable
     public async Task<Operation> RunAsync(Operation operation, CancellationToken stop = default)
     {
         using HttpRequestMessage request = Build(operation);
-        Interlocked.Increment(ref _underWay);
+        Interlocked.Increment(ref _inFlight);
         operation = operation with { InvokedAt = NowUs(_clock) };
         Operation ended;
         try
@@ -59,23 +59,23 @@ internal sealed class NodeConnection : IDisposable
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.ConnectionError)
         {
             // The node refused the connection, so nothing was sent.
-            QuietUntilUs = NowUs(_clock) + 200_000;
+            BackoffUntilUs = NowUs(_clock) + 200_000;
             ended = operation with { Outcome = OperationOutcome.NotApplied };
         }
         catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException or IOException)
         {
-            QuietUntilUs = NowUs(_clock) + 500_000;
+            BackoffUntilUs = NowUs(_clock) + 500_000;
             ended = operation with { Outcome = OperationOutcome.Unknown };
         }
         finally
         {
-            Interlocked.Decrement(ref _underWay);
+            Interlocked.Decrement(ref _inFlight);
         }
 
         return ended with { CompletedAt = NowUs(_clock) };
     }
 
-    /// <summary>Sends any request, and returns whether it succeeded and the answer's body; null if there is no answer.</summary>
+    /// <summary>Sends any request, and returns whether it succeeded and the response's body; null if there is no response.</summary>
     public async Task<(bool IsOk, byte[] Body)?> SendAsync(HttpRequestMessage request)
     {
         try
@@ -89,7 +89,7 @@ internal sealed class NodeConnection : IDisposable
         }
     }
 
-    /// <summary>The JSON answer to a GET; null if there is none.</summary>
+    /// <summary>The JSON response to a GET; null if there is none.</summary>
     public async Task<JsonElement?> JsonAsync(string path, CancellationToken cancellationToken = default)
     {
         try
@@ -192,8 +192,8 @@ internal sealed class NodeConnection : IDisposable
 
         // A shortened page says nothing about the keys after its last one.
         string? end = json.TryGetProperty("more", out JsonElement more) && more.GetBoolean() && items.Count > 0 ? items[^1].Key + "\0" : operation.End;
-        long told = json.GetProperty("revision").GetInt64();
-        return operation with { Items = items, End = end, Revision = operation.AtRevision >= 0 ? RevisionOf(response) : told };
+        long revision = json.GetProperty("revision").GetInt64();
+        return operation with { Items = items, End = end, Revision = operation.AtRevision >= 0 ? RevisionOf(response) : revision };
     }
 
     private static bool SaysNotApplied(byte[] body)

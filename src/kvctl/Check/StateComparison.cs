@@ -7,28 +7,27 @@ namespace RaftStore.Kvctl.Check;
 /// <param name="AreEqual">Null if they could not be compared.</param>
 /// <param name="Index">The applied index that was compared.</param>
 /// <param name="Hashes">Each node's hash there.</param>
-/// <param name="Trouble">Why they could not be compared.</param>
-internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDictionary<string, string> Hashes, string? Trouble)
+/// <param name="Problem">Why they could not be compared.</param>
+internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDictionary<string, string> Hashes, string? Problem)
 {
     /// <summary>Waits until all nodes have applied the same index, and compares their states there.</summary>
-    /// <param name="nodes">The nodes.</param>
     /// <param name="wait">Called with the reason each time the states cannot be compared yet.</param>
     /// <param name="stop">Ends the wait. The states then count as not compared; nothing is thrown.</param>
     public static async Task<StateComparison> MakeAsync(IReadOnlyList<NodeConnection> nodes, Func<string, Task> wait, CancellationToken stop)
     {
-        string trouble = "there was no time left";
+        string problem = "there was no time left";
         try
         {
             while (!stop.IsCancellationRequested)
             {
-                (StateComparison? made, trouble) = await TryAsync(nodes, stop);
+                (StateComparison? made, problem) = await TryAsync(nodes, stop);
                 if (made is not null)
                 {
                     return made;
                 }
 
-                await wait(trouble);
-                await CheckLoad.PassAsync(TimeSpan.FromMilliseconds(100), stop);
+                await wait(problem);
+                await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(100), stop);
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -36,25 +35,25 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
             // The reason of the last attempt is reported.
         }
 
-        return new StateComparison(null, 0, new Dictionary<string, string>(), trouble);
+        return new StateComparison(null, 0, new Dictionary<string, string>(), problem);
     }
 
-    /// <summary>The result if some members were not asked. Without the hash of every voter, nobody can say that all are equal.</summary>
-    public StateComparison Without(IReadOnlyList<CheckLeftOut> leftOut)
+    /// <summary>The result if some members were not asked. Equality needs the hash of every voter.</summary>
+    public StateComparison Without(IReadOnlyList<SkippedMember> skipped)
     {
-        string[] voters = [.. leftOut.Where(member => !member.IsLearner).Select(member => member.Name)];
+        string[] voters = [.. skipped.Where(member => !member.IsLearner).Select(member => member.Name)];
         return AreEqual == true && voters.Length > 0
-            ? this with { AreEqual = null, Trouble = $"the state of {string.Join(", ", voters)} is unknown; the others are equal" }
+            ? this with { AreEqual = null, Problem = $"the state of {string.Join(", ", voters)} is unknown; the others are equal" }
             : this;
     }
 
-    private static async Task<(StateComparison? Made, string Trouble)> TryAsync(IReadOnlyList<NodeConnection> nodes, CancellationToken cancellationToken)
+    private static async Task<(StateComparison? Made, string Problem)> TryAsync(IReadOnlyList<NodeConnection> nodes, CancellationToken cancellationToken)
     {
         JsonElement?[] statuses = await Task.WhenAll(nodes.Select(node => node.JsonAsync("/v1/status", cancellationToken)));
         int silent = Array.FindIndex(statuses, status => status is null);
         if (silent >= 0)
         {
-            return (null, $"{nodes[silent].Node.Name} does not answer");
+            return (null, $"{nodes[silent].Node.Name} does not respond");
         }
 
         long[] applied = [.. statuses.Select(status => status!.Value.TryGetProperty("appliedIndex", out JsonElement index) ? index.GetInt64() : -1)];

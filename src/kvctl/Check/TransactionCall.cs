@@ -48,7 +48,7 @@ internal static class TransactionCall
         };
     }
 
-    /// <summary>Reads the answer.</summary>
+    /// <summary>Reads the response.</summary>
     public static Operation Read(Operation operation, byte[] body)
     {
         JsonElement json = JsonElement.Parse(body);

@@ -6,11 +6,11 @@ using Operation = RaftStore.Verification.Operation;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Watches the keys of a run, and compares what it saw with what the clients were told: every acknowledged write once, and nothing that nobody
-/// wrote.</summary>
+/// <summary>Watches the keys of a run, and compares the events with the history. Every acknowledged write must appear once, and no value may be
+/// invented.</summary>
 internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDisposable
 {
-    /// <summary>The most errors that are reported one by one.</summary>
+    /// <summary>The maximum number of errors in the report.</summary>
     private const int MaxErrors = 10;
 
     /// <summary>The writes of leases, sessions and locks are not in the history.</summary>
@@ -25,7 +25,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
     public int Count => _seen.Count;
 
     /// <summary>Why the watch ended early; null if it did not.</summary>
-    public string? Trouble { get; private set; }
+    public string? Problem { get; private set; }
 
     /// <inheritdoc/>
     public void Dispose() => _stop.Dispose();
@@ -39,7 +39,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
     }
 
     /// <summary>Waits until it has seen the last acknowledged write, and stops.</summary>
-    /// <returns>What it saw wrong; empty if everything fits.</returns>
+    /// <returns>The errors; empty if the events match the history.</returns>
     public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan maxTime)
     {
         Operation[] writes = [.. history.Where(operation => operation is { IsWrite: true, Outcome: OperationOutcome.Ok, Changed: true, Revision: > 0 })];
@@ -47,19 +47,19 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
         using var over = new CancellationTokenSource(maxTime);
         while (Volatile.Read(ref _newest) < last && !_watching.IsCompleted && !over.IsCancellationRequested)
         {
-            await CheckLoad.PassAsync(TimeSpan.FromMilliseconds(50), over.Token);
+            await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(50), over.Token);
         }
 
         await _stop.CancelAsync();
 #pragma warning disable VSTHRD003 // This object started it.
         await _watching;
 #pragma warning restore VSTHRD003
-        if (Trouble is null && _newest < last)
+        if (Problem is null && _newest < last)
         {
-            Trouble = string.Create(CultureInfo.InvariantCulture, $"the watch has seen revision {_newest}, but not yet {last}");
+            Problem = string.Create(CultureInfo.InvariantCulture, $"the watch has seen revision {_newest}, but not yet {last}");
         }
 
-        return Trouble is null ? [.. Errors(history, writes).Take(MaxErrors)] : [];
+        return Problem is null ? [.. Errors(history, writes).Take(MaxErrors)] : [];
     }
 
     private IEnumerable<string> Errors(IReadOnlyList<Operation> history, Operation[] writes)
@@ -98,7 +98,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
             {
                 if (update.Revision <= _newest)
                 {
-                    Trouble = string.Create(CultureInfo.InvariantCulture, $"the watch showed revision {update.Revision} after {_newest}");
+                    Problem = string.Create(CultureInfo.InvariantCulture, $"the watch showed revision {update.Revision} after {_newest}");
                     return;
                 }
 
@@ -121,7 +121,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
         }
         catch (RaftStoreException refused)
         {
-            Trouble = $"the watch ended: {refused.Message}";
+            Problem = $"the watch ended: {refused.Message}";
         }
     }
 }

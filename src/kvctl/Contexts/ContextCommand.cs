@@ -4,44 +4,45 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Contexts;
 
-/// <summary><c>context add</c>, <c>use</c>, <c>list</c> and <c>remove</c>: clusters by name, so that nobody types their addresses.</summary>
+/// <summary><c>context add</c>, <c>use</c>, <c>list</c> and <c>remove</c>: named clusters, as in kubectl.</summary>
 internal static class ContextCommand
 {
     public static Command Create() =>
-        new("context", "Saves clusters by name. Without --endpoints or KVCTL_ENDPOINTS, kvctl talks to the one in use.")
+        new("context", "Manages contexts, which are saved clusters. Without --endpoints or KVCTL_ENDPOINTS, kvctl uses the current one.")
         {
             CreateAdd(),
-            CreateChange("use", "Makes a saved cluster the one that kvctl talks to.", Use),
+            CreateChange("use", "Sets the current context.", Use),
             CreateList(),
-            CreateChange("remove", "Forgets a saved cluster. The cluster itself is not touched.", Remove),
+            CreateChange("remove", "Removes a context. The cluster itself is not changed.", Remove),
         };
 
     private static Command CreateAdd()
     {
         Argument<string> name = Name();
-        var command = new Command("add", "Saves the cluster at --endpoints, with its id if it answers. The first one saved is in use at once.") { name };
+        var command = new Command("add",
+            "Saves --endpoints as a context, with the cluster's id if it responds. The first context becomes the current one.") { name };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            if (!session.EndpointsAreGiven || session.IsContext)
+            if (!session.HasExplicitEndpoints || session.IsContext)
             {
-                throw new UsageException("where is the cluster? Add --endpoints URL,…");
+                throw new UsageException("the cluster's address is missing; add --endpoints URL,…");
             }
 
             ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
-            if (view.Strangers.Count > 0)
+            if (view.ForeignNodes.Count > 0)
             {
-                throw new UsageException($"{view.Strangers[0].Address} belongs to another cluster, {view.Strangers[0].ClusterId}; nothing was saved");
+                throw new UsageException($"{view.ForeignNodes[0].Address} belongs to another cluster, {view.ForeignNodes[0].ClusterId}; nothing was saved");
             }
 
             string added = session.Parsed.GetValue(name)!;
             ContextFile file = ContextFile.Read(session.Io);
             string endpoints = string.Join(',', session.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)));
-            string? authorities = session.CaFile is { } path ? Path.GetFullPath(path) : null;
-            file.Set(added, new SavedContext(endpoints, view.ClusterId, authorities));
+            string? caFile = session.CaFile is { } path ? Path.GetFullPath(path) : null;
+            file.Set(added, new SavedContext(endpoints, view.ClusterId, caFile));
             file.Current ??= added;
             file.Save();
             session.Note(view.ClusterId is { } id
-                ? $"saved {added}: cluster {id}" : $"saved {added} without the cluster's id, because no node answered; add it again later to save the id");
+                ? $"saved {added}: cluster {id}" : $"saved {added} without the cluster's id, because no node responded; add it again later to save the id");
             return ExitCode.Ok;
         });
         return command;
@@ -49,7 +50,7 @@ internal static class ContextCommand
 
     private static Command CreateList()
     {
-        var command = new Command("list", "Lists the saved clusters.");
+        var command = new Command("list", "Lists the contexts.");
         command.SetAction(isWrite: false, (session, _) =>
         {
             ContextFile file = ContextFile.Read(session.Io);
@@ -64,7 +65,7 @@ internal static class ContextCommand
                         json.WriteStartObject(name);
                         json.WriteString("endpoints", file.Get(name).Endpoints);
                         Json.WriteOptional(json, "clusterId", file.Get(name).ClusterId);
-                        Json.WriteOptional(json, "cacert", file.Get(name).Authorities);
+                        Json.WriteOptional(json, "cacert", file.Get(name).CaFile);
                         json.WriteEndObject();
                     }
 
@@ -91,7 +92,7 @@ internal static class ContextCommand
         return command;
     }
 
-    /// <summary>A command that changes one saved cluster, and says what it did.</summary>
+    /// <summary>A command that changes one context. <paramref name="change"/> returns its message.</summary>
     private static Command CreateChange(string verb, string description, Func<ContextFile, string, string> change)
     {
         Argument<string> name = Name();
@@ -104,7 +105,7 @@ internal static class ContextCommand
             session.Note(done);
             if (file.Current is not null && session.Io.Environment("KVCTL_ENDPOINTS") is { Length: > 0 })
             {
-                session.Note("KVCTL_ENDPOINTS is set, and counts more: unset it, or name the cluster with --context");
+                session.Note("KVCTL_ENDPOINTS is set and takes precedence: unset it, or name the cluster with --context");
             }
 
             return Task.FromResult(ExitCode.Ok);
@@ -126,5 +127,5 @@ internal static class ContextCommand
         return $"removed {name}";
     }
 
-    private static Argument<string> Name() => new("NAME") { Description = "The name of the saved cluster, such as prod." };
+    private static Argument<string> Name() => new("NAME") { Description = "The name of the context, such as prod." };
 }

@@ -12,7 +12,7 @@ internal static class CompactCommand
     public static Command Create()
     {
         var revision = new Argument<long>("REV") { Description = "The oldest revision that stays readable." };
-        var command = new Command("compact", "Drops the history before a revision. The present values stay.") { revision };
+        var command = new Command("compact", "Compacts the history before a revision. Current values stay.") { revision };
         command.Aliases.Add("compaction");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {

@@ -18,8 +18,7 @@ internal static class DelCommand
         var prefix = new Option<string?>(
             "--prefix")
         {
-            Description = "Delete every key that begins with this, in one revision. Only more keys than the setting rangeKeysMax allows, if there "
-            + "is one, are deleted in several steps.",
+            Description = "Delete every key with this prefix, in one revision. More keys than the setting rangeKeysMax allows are deleted in batches.",
             HelpName = "P"
         };
         var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix };
@@ -75,7 +74,7 @@ internal static class DelCommand
 
         long deleted = 0;
         int pageSize = ListOptions.MaxPageSize;
-        long shownUntil = 0;
+        long nextProgressMs = 0;
         try
         {
             while (true)
@@ -99,10 +98,10 @@ internal static class DelCommand
                     return new DeleteResult { Applied = true, Revision = result.Revision, Deleted = deleted };
                 }
 
-                if (Environment.TickCount64 >= shownUntil)
+                if (Environment.TickCount64 >= nextProgressMs)
                 {
                     session.Note(string.Create(CultureInfo.InvariantCulture, $"deleted {Words.Count(deleted, "key")} so far"));
-                    shownUntil = Environment.TickCount64 + ProgressPeriodMs;
+                    nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
         }

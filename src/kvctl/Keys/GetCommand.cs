@@ -19,7 +19,7 @@ internal static class GetCommand
         var revision = new Option<long?>("--revision") { Description = "Read the value as of this revision of the store.", HelpName = "N" };
         var minRevision = new Option<long?>(
             "--min-revision")
-        { Description = "Wait until the answering node has this revision, such as the one of your last write.", HelpName = "N" };
+        { Description = "Wait until the serving node has this revision, such as the one of your last write.", HelpName = "N" };
         var maxStaleness = new Option<string?>(
             "--max-staleness")
         {
@@ -72,7 +72,7 @@ internal static class GetCommand
         }
         catch (RaftStoreException failure) when (failure.Status is null && options.MinRevision > 0 && !session.IsJson)
         {
-            // The nodes may be silent because they wait for that revision, as they were asked to.
+            // The request may have timed out because the nodes were waiting for --min-revision.
             ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
             if (view.Rows.Max(row => row.Status?.Revision) is not { } reached || reached >= options.MinRevision)
             {

@@ -147,6 +147,6 @@ internal static class HistoryCommand
         }
     }
 
-    /// <summary>One step into the past: a version, or the revision that deleted the key, or the end of what can be read.</summary>
+    /// <summary>An entry of the history: a version, a deletion, or the compaction boundary.</summary>
     private sealed record Step(KvItem? Item, long DeletedRevision, bool Compacted);
 }

@@ -27,7 +27,7 @@ internal static class PutCommand
         var lease = new Option<long?>("--lease") { Description = "Delete the key when this lease ends; see lease grant.", HelpName = "ID" };
         var once = new Option<string?>("--idempotency-key")
         {
-            Description = "Write it only once, however often you repeat this command with the same key in 10 minutes.",
+            Description = "Apply the write at most once, even if the command is repeated with this idempotency key within 10 minutes.",
             HelpName = "KEY",
         };
         var command = new Command("put", "Writes a key. Exit code 0 means that a majority has the value on disk.") { key, value, file, ifRevision,

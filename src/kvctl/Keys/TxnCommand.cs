@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>txn FILE</c>: carries out a transaction that is written as the HTTP API's JSON.</summary>
+/// <summary><c>txn FILE</c>: executes a transaction in the HTTP API's JSON format.</summary>
 internal static class TxnCommand
 {
     private const string Example = """
@@ -19,16 +19,17 @@ internal static class TxnCommand
     public static Command Create()
     {
         var file = new Argument<string>("FILE") { Description = "A file with the transaction as JSON. - reads it from standard input." };
-        var command = new Command("txn", "Compares keys, then carries out one of two lists of operations, all in one revision. Prints the answer as JSON. Exit "
-            + "code 3 means that a comparison did not hold, so the second list was carried out.\n\nA transaction looks like this:\n\n" + Example) { file };
+        var command = new Command("txn", "Compares keys, then executes the success or the failure operations, all in one revision. "
+            + "Prints the response as JSON. Exit "
+            + "code 3 means that a comparison failed.\n\nA transaction looks like this:\n\n" + Example) { file };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string path = session.Parsed.GetValue(file)!;
             byte[] transaction = path == "-" ? await InputFile.ReadAsync("the transaction", session.Io.Input, cancellationToken)
                 : await InputFile.ReadAsync("the transaction", "FILE", path, cancellationToken);
             CheckJson(path, transaction);
-            (bool succeeded, ReadOnlyMemory<byte> answer) = await session.Client.TransactAsync(transaction, cancellationToken);
-            session.Print(Encoding.UTF8.GetString(answer.Span) + "\n");
+            (bool succeeded, ReadOnlyMemory<byte> response) = await session.Client.TransactAsync(transaction, cancellationToken);
+            session.Print(Encoding.UTF8.GetString(response.Span) + "\n");
             return succeeded ? ExitCode.Ok : ExitCode.ConditionFailed;
         });
         return command;
@@ -43,8 +44,8 @@ internal static class TxnCommand
         }
         catch (JsonException e)
         {
-            string place = e.LineNumber is { } line ? $" in line {line + 1}, at byte {e.BytePositionInLine + 1}" : "";
-            throw new UsageException($"{(path == "-" ? "standard input" : $"'{path}'")} is not JSON{place}; see kvctl txn --help");
+            string position = e.LineNumber is { } line ? $" in line {line + 1}, at byte {e.BytePositionInLine + 1}" : "";
+            throw new UsageException($"{(path == "-" ? "standard input" : $"'{path}'")} is not JSON{position}; see kvctl txn --help");
         }
     }
 }

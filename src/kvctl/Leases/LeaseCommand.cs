@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Leases;
 internal static class LeaseCommand
 {
     public static Command Create() =>
-        new("lease", "Leases: keys that are deleted unless they are renewed. Write one with put --lease, or with put --ttl for a key alone.")
+        new("lease", "Manages leases. A lease's keys are deleted when it expires. Attach a key with put --lease, or give it its own lease with put --ttl.")
         {
             CreateGrant(),
             CreateKeepAlive(),
@@ -27,8 +27,8 @@ internal static class LeaseCommand
 
     private static Command CreateGrant()
     {
-        var ttl = new Argument<string>("TTL") { Description = "How long it lives after each renewal, such as 30s; at least 1s." };
-        var id = new Option<long?>("--id") { Description = "Its id. Default: the cluster chooses one.", HelpName = "ID" };
+        var ttl = new Argument<string>("TTL") { Description = "The time to live after each renewal, such as 30s; at least 1s." };
+        var id = new Option<long?>("--id") { Description = "The lease's id. Default: the cluster chooses one.", HelpName = "ID" };
         var command = new Command("grant", "Creates a lease, and prints its id.") { ttl, id };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
@@ -56,7 +56,7 @@ internal static class LeaseCommand
                     return NotFound(session, lease);
                 }
 
-                session.Print(session.IsJson ? ToJson(renewed) : $"lease {Text(lease)} renewed, lives for {Words(renewed.Ttl)}\n");
+                session.Print(session.IsJson ? ToJson(renewed) : $"lease {Text(lease)} renewed, lives for {Seconds(renewed.Ttl)}\n");
                 if (session.Parsed.GetValue(once))
                 {
                     return ExitCode.Ok;
@@ -75,7 +75,7 @@ internal static class LeaseCommand
     private static Command CreateRevoke()
     {
         Argument<long> id = IdArgument();
-        var command = new Command("revoke", "Ends a lease now, and deletes its keys.") { id };
+        var command = new Command("revoke", "Revokes a lease and deletes its keys.") { id };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             long lease = CheckId("ID", session.Parsed.GetValue(id));
@@ -109,7 +109,7 @@ internal static class LeaseCommand
             else
             {
                 Tables.Print(session.Io, ["id", "ttl", "remaining"],
-                    leases.Select(lease => new[] { Text(lease.Id), Words(lease.Ttl), Words(lease.Remaining!.Value) }));
+                    leases.Select(lease => new[] { Text(lease.Id), Seconds(lease.Ttl), Seconds(lease.Remaining!.Value) }));
             }
 
             return ExitCode.Ok;
@@ -129,7 +129,7 @@ internal static class LeaseCommand
                 return NotFound(session, asked);
             }
 
-            session.Print(session.IsJson ? ToJson(lease) : $"ttl {Words(lease.Ttl)}, remaining {Words(lease.Remaining!.Value)}\n"
+            session.Print(session.IsJson ? ToJson(lease) : $"ttl {Seconds(lease.Ttl)}, remaining {Seconds(lease.Remaining!.Value)}\n"
                 + string.Concat(lease.Keys!.Select(key => Escape.Line(key.Span) + "\n")));
             return ExitCode.Ok;
         });
@@ -144,7 +144,7 @@ internal static class LeaseCommand
 
     private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 
-    private static string Words(TimeSpan duration) => duration.TotalSeconds < 10 && duration.Milliseconds > 0
+    private static string Seconds(TimeSpan duration) => duration.TotalSeconds < 10 && duration.Milliseconds > 0
         ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.0}s")
         : string.Create(CultureInfo.InvariantCulture, $"{Math.Floor(duration.TotalSeconds):0}s");
 

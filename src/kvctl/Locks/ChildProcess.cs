@@ -3,46 +3,46 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kvctl.Locks;
 
-/// <summary>Runs another program, and lets it clean up before it must end.</summary>
+/// <summary>Waits for a child process, and gives it time to clean up before it is killed.</summary>
 internal static class ChildProcess
 {
-    /// <summary>The exit code after a signal is this plus its number.</summary>
-    private const int EndedBySignal = 128;
+    /// <summary>A process that a signal ends exits with this number plus the signal's.</summary>
+    private const int SignalExitCodeBase = 128;
 
-    /// <summary>How long a program may take to end after Ctrl-C, which a terminal also sends to it.</summary>
-    private static readonly TimeSpan TimeToEnd = TimeSpan.FromSeconds(20);
+    /// <summary>The time between Ctrl-C, which the terminal also sends to the child, and SIGTERM.</summary>
+    private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(20);
 
-    /// <summary>How long it may take after it has been told to end.</summary>
-    private static readonly TimeSpan TimeToCleanUp = TimeSpan.FromSeconds(5);
+    /// <summary>The time between SIGTERM and SIGKILL.</summary>
+    private static readonly TimeSpan TerminateGracePeriod = TimeSpan.FromSeconds(5);
 
-    /// <summary>Ctrl-C ends a shell before kvctl can look for its children, so it looks this often.</summary>
-    private static readonly TimeSpan NotePeriod = TimeSpan.FromMilliseconds(500);
+    /// <summary>How often descendants are recorded. Ctrl-C ends a shell before kvctl could find its children.</summary>
+    private static readonly TimeSpan ScanPeriod = TimeSpan.FromMilliseconds(500);
 
-    private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Waits until a program ends. If it is told to end, so are the processes that it has started.</summary>
-    /// <param name="interrupted">Cancelled by Ctrl-C, or when kvctl is told to end.</param>
-    /// <param name="lost">Cancelled when the program must not go on.</param>
-    /// <returns>Its exit code; null if it had to end because of <paramref name="lost"/>.</returns>
+    /// <summary>Waits until a process exits. If it must be terminated, so are its descendants.</summary>
+    /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
+    /// <param name="lost">Cancelled when the lock is lost.</param>
+    /// <returns>The exit code; null if the process was terminated because of <paramref name="lost"/>.</returns>
     public static async Task<int?> WaitAsync(Process process, CancellationToken interrupted, CancellationToken lost)
     {
         ProcessTree tree = new(process);
         using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate());
         using var end = CancellationTokenSource.CreateLinkedTokenSource(interrupted, lost);
         Task ending = process.WaitForExitAsync(end.Token);
-        while (await Task.WhenAny(ending, Task.Delay(NotePeriod, CancellationToken.None)) != ending)
+        while (await Task.WhenAny(ending, Task.Delay(ScanPeriod, CancellationToken.None)) != ending)
         {
-            tree.NoteChildren();
+            tree.RecordChildren();
         }
 
         // A program that ends by itself may leave a daemon behind on purpose.
-        if ((!end.IsCancellationRequested && process.ExitCode < EndedBySignal) || await HasEndedAsync(tree, TimeToEnd, lost))
+        if ((!end.IsCancellationRequested && process.ExitCode < SignalExitCodeBase) || await WaitForExitAsync(tree, InterruptGracePeriod, lost))
         {
             return process.ExitCode;
         }
 
         tree.Terminate();
-        if (!await HasEndedAsync(tree, TimeToCleanUp, CancellationToken.None))
+        if (!await WaitForExitAsync(tree, TerminateGracePeriod, CancellationToken.None))
         {
             tree.Kill();
             await process.WaitForExitAsync(CancellationToken.None);
@@ -51,11 +51,11 @@ internal static class ChildProcess
         return lost.IsCancellationRequested ? null : process.ExitCode;
     }
 
-    private static async Task<bool> HasEndedAsync(ProcessTree tree, TimeSpan patience, CancellationToken end)
+    private static async Task<bool> WaitForExitAsync(ProcessTree tree, TimeSpan timeout, CancellationToken end)
     {
-        for (var waited = Stopwatch.StartNew(); tree.IsRunning; await Task.Delay(LookPeriod, CancellationToken.None))
+        for (var waited = Stopwatch.StartNew(); tree.IsRunning; await Task.Delay(PollPeriod, CancellationToken.None))
         {
-            if (end.IsCancellationRequested || waited.Elapsed >= patience)
+            if (end.IsCancellationRequested || waited.Elapsed >= timeout)
             {
                 return false;
             }

@@ -10,11 +10,11 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary><c>lock NAME [-- COMMAND]</c> and <c>elect NAME VALUE</c>.</summary>
 internal static class LockCommand
 {
-    /// <summary>Without --wait, a command asks again after this time.</summary>
-    private static readonly TimeSpan LongWait = TimeSpan.FromHours(24);
+    /// <summary>Without --wait, the request is repeated after this time.</summary>
+    private static readonly TimeSpan MaxWaitPerRequest = TimeSpan.FromHours(24);
 
     /// <summary>After this time, a command says what it is waiting for.</summary>
-    private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan NoticeDelay = TimeSpan.FromSeconds(2);
 
     /// <summary>The errno for a file that does not exist.</summary>
     private const int NoEntry = 2;
@@ -26,13 +26,13 @@ internal static class LockCommand
     {
         var name = new Argument<string>("NAME") { Description = "The lock's name." };
         var program = new Argument<string[]>("COMMAND") { Description = "Runs while the lock is held.", Arity = ArgumentArity.ZeroOrMore };
-        (Option<string> ttl, Option<string?> wait) = Times();
+        (Option<string> ttl, Option<string?> wait) = CreateOptions();
         var command = new Command(
             "lock",
             "Waits for a lock and holds it while COMMAND runs, or until you press Ctrl-C. Returns COMMAND's exit code, or 127 if it "
-            + "cannot be run. After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it ends COMMAND and returns 1. "
-            + "COMMAND finds the lock and its token in the variable RAFTSTORE_FENCE. If it calls kvctl to write, that is refused once the lock is lost; other "
-            + "clients can send the variable as the header RaftStore-Fence. That also stops a COMMAND that goes on because kvctl itself was killed."
+            + "cannot be run. After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it terminates COMMAND and returns 1. "
+            + "COMMAND gets the fencing token in RAFTSTORE_FENCE. Its writes through kvctl are refused once the lock is lost; other "
+            + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl."
             + "\n\nExample: kvctl lock backup -- ./backup.sh")
         {
             name, program, ttl, wait,
@@ -51,11 +51,11 @@ internal static class LockCommand
     {
         var name = new Argument<string>("NAME") { Description = "The election's name. The winner's value is in the key with this name." };
         var value = new Argument<string>("VALUE") { Description = "What others should see if this process wins, such as its address." };
-        (Option<string> ttl, Option<string?> wait) = Times();
+        (Option<string> ttl, Option<string?> wait) = CreateOptions();
         var command = new Command(
             "elect",
-            "Waits until this process is the one that is elected, writes VALUE to the key NAME, and stays elected until you press Ctrl-C. Others can read or "
-            + "watch the key; it disappears when nobody is elected.")
+            "Campaigns in an election. Once elected, it writes VALUE to the key NAME, and stays elected until you press Ctrl-C. Others can read or "
+            + "watch the key; it is deleted when there is no leader.")
         {
             name, value, ttl, wait,
         };
@@ -76,11 +76,11 @@ internal static class LockCommand
         return command;
     }
 
-    private static (Option<string> Ttl, Option<string?> Wait) Times() =>
+    private static (Option<string> Ttl, Option<string?> Wait) CreateOptions() =>
     (
         new Option<string>("--ttl")
         {
-            Description = "How soon others get the lock if this process dies or stands still.",
+            Description = "The lease's time to live: how soon the lock is released if this process dies or hangs.",
             HelpName = "TIME",
             DefaultValueFactory = _ => "10s",
         },
@@ -93,11 +93,11 @@ internal static class LockCommand
         TimeSpan? limit = session.Parsed.GetValue(wait) is { } text ? (text is "0" or "0s" ? TimeSpan.Zero : Durations.Parse("--wait", text)) : null;
         while (true)
         {
-            Task<HeldLock?> acquiring = session.Client.Locks.AcquireAsync(name, limit ?? LongWait, lifetime, cancellationToken: cancellationToken);
-            if (await Task.WhenAny(acquiring, Task.Delay(QuietTime, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
+            Task<HeldLock?> acquiring = session.Client.Locks.AcquireAsync(name, limit ?? MaxWaitPerRequest, lifetime, cancellationToken: cancellationToken);
+            if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
             {
                 session.Note(await HasLeaderAsync(session, cancellationToken)
-                    ? $"somebody else holds '{name}'; waiting" : "the cluster has no leader; waiting for one (see kvctl status)");
+                    ? $"another client holds '{name}'; waiting" : "the cluster has no leader; waiting for one (see kvctl status)");
             }
 
             HeldLock? held = await acquiring;
@@ -122,17 +122,17 @@ internal static class LockCommand
 
     private static int NotHeld(Session session)
     {
-        session.Note("somebody else holds the lock");
+        session.Note("another client holds the lock");
         return ExitCode.NotFound;
     }
 
-    private static async Task<int> HoldAsync(Session session, HeldLock held, string said, CancellationToken cancellationToken)
+    private static async Task<int> HoldAsync(Session session, HeldLock held, string text, CancellationToken cancellationToken)
     {
         session.Print(session.IsJson ? Json.Write(json =>
         {
             json.WriteString("name", held.Fence.Lock);
             json.WriteNumber("token", held.Fence.Token);
-        }) + "\n" : said);
+        }) + "\n" : text);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, held.Lost);
         await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);

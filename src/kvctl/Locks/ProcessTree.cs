@@ -13,14 +13,14 @@ internal sealed partial class ProcessTree(Process root)
 
     private readonly Lock _gate = new();
 
-    /// <summary>With the time of its start, an id cannot be mistaken for a later process.</summary>
+    /// <summary>The start time protects against reused process ids.</summary>
     private readonly HashSet<(int Id, string Started)> _seen = [];
 
-    /// <summary>True while any of them runs.</summary>
+    /// <summary>True while the root or a recorded descendant runs.</summary>
     public bool IsRunning => FindRunning().Count > 0;
 
-    /// <summary>Remembers those that run now.</summary>
-    public void NoteChildren() => FindRunning();
+    /// <summary>Records the descendants that run now.</summary>
+    public void RecordChildren() => FindRunning();
 
     /// <summary>Sends SIGTERM to every process. Windows has no such signal, so there they are killed.</summary>
     public void Terminate()
@@ -34,7 +34,7 @@ internal sealed partial class ProcessTree(Process root)
         FindRunning().ForEach(id => _ = Signal(id, SigTerm));
     }
 
-    /// <summary>Ends all of them (SIGKILL).</summary>
+    /// <summary>Kills every process (SIGKILL).</summary>
     public void Kill()
     {
         List<int> running = FindRunning();

@@ -4,25 +4,23 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Follows the changes of a range. Of each key it keeps only the newest change that has not been taken, so its memory is limited by the number of
-/// keys, however long nobody takes any.</summary>
+/// <summary>Watches a range. It keeps only the newest pending change of each key, so its memory is bounded by the number of keys.</summary>
 /// <param name="source">The store to follow.</param>
-/// <param name="range">Its range.</param>
 /// <param name="after">The first change is the one after this revision.</param>
 internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
 {
-    /// <summary>Answers that wait to be merged. They are merged after every batch that is copied.</summary>
-    private const int MaxAnswers = 64;
+    /// <summary>Responses that wait to be merged. They are merged after every batch that is copied.</summary>
+    private const int MaxResponses = 64;
 
-    private readonly Channel<List<Event>> _answers = Channel.CreateBounded<List<Event>>(MaxAnswers);
+    private readonly Channel<List<Event>> _responses = Channel.CreateBounded<List<Event>>(MaxResponses);
     private readonly LinkedList<Event> _changes = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, LinkedListNode<Event>> _nodes = new(KeyComparer.Instance);
     private long _next = after + 1;
 
-    /// <summary>How many keys have changes that nobody has taken.</summary>
+    /// <summary>The number of keys with a pending change.</summary>
     public int Waiting => _changes.Count;
 
-    /// <summary>How many changes there have been.</summary>
+    /// <summary>The number of changes received.</summary>
     public long Seen { get; private set; }
 
     /// <summary>Reads the changes until it is cancelled. An error ends <see cref="WaitAsync"/> too.</summary>
@@ -42,7 +40,7 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
         }
         finally
         {
-            _answers.Writer.TryComplete(end);
+            _responses.Writer.TryComplete(end);
         }
     }
 
@@ -50,7 +48,7 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
     /// <exception cref="EtcdException">The store cannot be followed any more.</exception>
     public async Task WaitAsync(CancellationToken cancellationToken)
     {
-        if (Waiting == 0 && await _answers.Reader.WaitToReadAsync(cancellationToken))
+        if (Waiting == 0 && await _responses.Reader.WaitToReadAsync(cancellationToken))
         {
             Merge();
         }
@@ -59,7 +57,7 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
     /// <summary>Merges what has arrived.</summary>
     public void Merge()
     {
-        while (_answers.Reader.TryRead(out List<Event>? events))
+        while (_responses.Reader.TryRead(out List<Event>? events))
         {
             foreach (Event change in events)
             {
@@ -75,10 +73,10 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
     }
 
     /// <summary>Takes the oldest changes.</summary>
-    public List<Event> Take(int most)
+    public List<Event> Take(int maxCount)
     {
         List<Event> taken = [];
-        while (taken.Count < most && _changes.First is { } first)
+        while (taken.Count < maxCount && _changes.First is { } first)
         {
             taken.Add(first.Value);
             _nodes.Remove(first.Value.Kv!.Key);
@@ -92,38 +90,38 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
     {
         WatchCreateRequest create = new() { Key = range.Key, RangeEnd = range.End, StartRevision = _next };
         await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, cancellationToken);
-        bool hasAnswered = false;
+        bool hasResponded = false;
         while (await MoveNextAsync())
         {
-            hasAnswered = true;
-            WatchResponse answer = call.ResponseStream.Current;
-            if (answer.CompactRevision > 0)
+            hasResponded = true;
+            WatchResponse response = call.ResponseStream.Current;
+            if (response.CompactRevision > 0)
             {
                 throw new EtcdException($"etcd has compacted revision {_next}, which was not copied yet. Run the same command again", StatusCode.OutOfRange);
             }
 
-            if (answer.Canceled)
+            if (response.Canceled)
             {
-                throw new EtcdException($"etcd ended the watch: {answer.CancelReason}", StatusCode.Cancelled);
+                throw new EtcdException($"etcd ended the watch: {response.CancelReason}", StatusCode.Cancelled);
             }
 
-            if (answer.Events is [.., var last] events)
+            if (response.Events is [.., var last] events)
             {
-                await _answers.Writer.WriteAsync(events, cancellationToken);
+                await _responses.Writer.WriteAsync(events, cancellationToken);
                 _next = last.Kv!.ModRevision + 1;
             }
         }
 
         return true;
 
-        // Once a watch has worked, its end is no failed attempt: it is opened again.
+        // A watch that breaks after a response is reopened, and does not count as a failed attempt.
         async Task<bool> MoveNextAsync()
         {
             try
             {
                 return await call.ResponseStream.MoveNext(cancellationToken);
             }
-            catch (RpcException) when (hasAnswered && !cancellationToken.IsCancellationRequested)
+            catch (RpcException) when (hasResponded && !cancellationToken.IsCancellationRequested)
             {
                 return false;
             }

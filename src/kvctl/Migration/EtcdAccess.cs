@@ -6,8 +6,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>How to reach a store that may want certificates and a password.</summary>
-/// <param name="Tls">How to use TLS; null for the system's way.</param>
+/// <summary>The TLS options and credentials for an etcd endpoint.</summary>
+/// <param name="Tls">The TLS options; null for the system's defaults.</param>
 /// <param name="User">The user and the password as <c>NAME:PASSWORD</c>; null for none.</param>
 internal sealed record EtcdAccess(SslClientAuthenticationOptions? Tls, string? User)
 {

@@ -4,17 +4,15 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>A client of etcd's API, which RaftStore has too. If an endpoint fails, it repeats the call on the next one, so every call must be one that may be
-/// repeated.</summary>
+/// <summary>A gRPC client for etcd or RaftStore. It retries a failed call on the next endpoint, so every call must be idempotent.</summary>
 /// <param name="endpoints">Its client addresses.</param>
-/// <param name="access">How to connect.</param>
 /// <param name="timeout">How long one attempt may take.</param>
 internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access, TimeSpan timeout) : IDisposable
 {
     /// <summary>How often each endpoint is tried before a call fails.</summary>
     private const int MaxRounds = 4;
 
-    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(300);
 
     private readonly GrpcChannel[] _channels = [.. endpoints.Select(access.Connect)];
     private Metadata _headers = access.Token is { } token ? new Metadata { { "token", token } } : [];
@@ -32,8 +30,8 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
         }
     }
 
-    /// <summary>Sends the password, if there is one.</summary>
-    /// <exception cref="EtcdException">It is wrong, or no endpoint answers.</exception>
+    /// <summary>Authenticates, if there is a user.</summary>
+    /// <exception cref="EtcdException">The password is wrong, or no endpoint responds.</exception>
     public async Task LogInAsync(CancellationToken cancellationToken)
     {
         if (access.User?.Split(':', 2) is not [var user, var password])
@@ -46,16 +44,15 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
         _headers = new Metadata { { "token", (await CallAsync(EtcdMethods.Authenticate, request, cancellationToken)).Token ?? "" } };
     }
 
-    /// <summary>Calls a method.</summary>
-    /// <exception cref="EtcdException">The store refuses the call, or no endpoint answers.</exception>
+    /// <exception cref="EtcdException">The store refuses the call, or no endpoint responds.</exception>
     public Task<TResponse> CallAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken)
         where TRequest : class
         where TResponse : class
-        => RepeatAsync(async (calls, end) =>
+        => RetryAsync(async (calls, end) =>
         {
-            using var patience = CancellationTokenSource.CreateLinkedTokenSource(end);
-            patience.CancelAfter(timeout);
-            return await calls.AsyncUnaryCall(method, host: null, new CallOptions(_headers, cancellationToken: patience.Token), request);
+            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(end);
+            deadline.CancelAfter(timeout);
+            return await calls.AsyncUnaryCall(method, host: null, new CallOptions(_headers, cancellationToken: deadline.Token), request);
         }, cancellationToken);
 
     /// <summary>Opens a stream and uses it until <paramref name="use"/> returns. A stream that breaks is opened again.</summary>
@@ -64,20 +61,20 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
         Method<TRequest, TResponse> method, Func<AsyncDuplexStreamingCall<TRequest, TResponse>, Task<TResult>> use, CancellationToken cancellationToken)
         where TRequest : class
         where TResponse : class
-        => RepeatAsync(async (calls, end) =>
+        => RetryAsync(async (calls, end) =>
         {
             using var call = calls.AsyncDuplexStreamingCall(method, host: null, new CallOptions(_headers, cancellationToken: end));
             return await use(call);
         }, cancellationToken);
 
-    private async Task<T> RepeatAsync<T>(Func<CallInvoker, CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    private async Task<T> RetryAsync<T>(Func<CallInvoker, CancellationToken, Task<T>> call, CancellationToken cancellationToken)
     {
         for (int attempt = 1; ; attempt++)
         {
-            int asked = _current;
+            int current = _current;
             try
             {
-                return await call(_channels[asked].CreateCallInvoker(), cancellationToken);
+                return await call(_channels[current].CreateCallInvoker(), cancellationToken);
             }
             catch (RpcException e)
             {
@@ -87,8 +84,8 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
                 if ((!isTransient && !isLogin) || attempt >= MaxRounds * _channels.Length)
                 {
                     throw new EtcdException(isTransient && !e.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal)
-                        ? $"{Name} does not answer. Is it up, and is this its client address?"
-                        : $"{endpoints[asked].Authority} refused: {e.Status.Detail}", e.StatusCode);
+                        ? $"{Name} does not respond. Is it up, and is this its client address?"
+                        : $"{endpoints[current].Authority} refused: {e.Status.Detail}", e.StatusCode);
                 }
 
                 if (isLogin)
@@ -96,9 +93,20 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
                     await LogInAsync(cancellationToken);
                 }
 
-                _current = (asked + 1) % _channels.Length;
-                await Task.Delay(RetryPause, cancellationToken);
+                _current = (current + 1) % _channels.Length;
+                await Task.Delay(RetryDelay, cancellationToken);
             }
         }
     }
+}
+
+/// <summary>A store refused a call, or did not respond.</summary>
+/// <param name="message">Names the store, and says what is wrong.</param>
+internal sealed class EtcdException(string message, StatusCode code) : Exception(message)
+{
+    public StatusCode Code { get; } = code;
+
+    /// <summary>True if the caller is not authenticated, or lacks a permission. etcd reports a missing or wrong login as an invalid argument.</summary>
+    public bool IsDenied => Code is StatusCode.PermissionDenied or StatusCode.Unauthenticated
+        || Message.Contains("user name is empty", StringComparison.Ordinal) || Message.Contains("authentication failed", StringComparison.Ordinal);
 }

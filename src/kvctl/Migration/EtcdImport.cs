@@ -5,31 +5,31 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Copies an etcd into another store, follows its changes until the switch, and compares the two at the end.</summary>
-/// <remarks>Clients take their turn in a queue by the revisions at which its keys were created. So keys are created in that order, as far as they are in the
-/// same directory: their names are equal up to the last slash.</remarks>
+/// <summary>Copies an etcd into another store, follows its changes until the cutover, and compares the two at the end.</summary>
+/// <remarks>Locks and elections order their waiters by create revision. So the keys of each directory (the name up to the last slash) are created in their
+/// original order.</remarks>
 internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, KeySpan range, LeaseCopies leases)
 {
     /// <summary>Keys in one transaction; etcd's limit is 128 operations.</summary>
     private const int MaxBatchKeys = 100;
 
     /// <summary>How many groups of directories are copied at the same time.</summary>
-    private const int Lanes = 16;
+    private const int Parallelism = 16;
 
     private const long ProgressPeriodMs = 2000;
 
-    /// <summary>How often the keys that differ are compared again: a change may still be under way.</summary>
+    /// <summary>How often the keys that differ are compared again: a change may still be in flight.</summary>
     private const int MaxComparisons = 10;
 
-    /// <summary>The most differences that are looked at one by one.</summary>
+    /// <summary>The maximum number of differences that are compared again.</summary>
     private const int MaxDifferences = 1000;
 
-    private static readonly TimeSpan MergePause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan MergePeriod = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Without a change for this time, the old store counts as quiet.</summary>
     private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan ComparisonPause = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan ComparisonDelay = TimeSpan.FromMilliseconds(300);
 
     private long _shownAtMs = Environment.TickCount64;
     private long _copied;
@@ -48,11 +48,11 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         keys.Sort((left, right) =>
             left.CreateRevision.CompareTo(right.CreateRevision) is var order and not 0 ? order : left.Key.Span.SequenceCompareTo(right.Key.Span));
         Task copying = Task.WhenAll(keys
-            .GroupBy(key => unchecked((uint)KeyComparer.Instance.GetHashCode(CreationOrder.DirectoryOf(key.Key))) % Lanes)
+            .GroupBy(key => unchecked((uint)KeyComparer.Instance.GetHashCode(CreationOrder.DirectoryOf(key.Key))) % Parallelism)
             .Select(lane => CopyAsync([.. lane.Select(key => key.Key)], cancellationToken)));
         while (!copying.IsCompleted)
         {
-            await Task.WhenAny(copying, Task.Delay(MergePause, CancellationToken.None));
+            await Task.WhenAny(copying, Task.Delay(MergePeriod, CancellationToken.None));
             feed.Merge();
             Show($"copied {Copied} of {Words.Count(keys.Count, "key")}");
         }
@@ -101,7 +101,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         List<KeyPair> different = await differences.Take(MaxDifferences).ToListAsync(cancellationToken);
         for (int i = 0; i < MaxComparisons && different.Count > 0; i++)
         {
-            await Task.Delay(ComparisonPause, cancellationToken);
+            await Task.Delay(ComparisonDelay, cancellationToken);
             await CatchUpAsync(feed, cancellationToken);
             different = await CompareAsync(different.ConvertAll(pair => pair.Key), cancellationToken);
         }
@@ -127,15 +127,15 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
     private async Task CopyAsync(List<ReadOnlyMemory<byte>> keys, CancellationToken cancellationToken)
     {
-        int most = 1;
+        int batchKeys = 1;
         for (int done = 0; done < keys.Count;)
         {
-            List<ReadOnlyMemory<byte>> some = keys.GetRange(done, Math.Min(most, keys.Count - done));
+            List<ReadOnlyMemory<byte>> some = keys.GetRange(done, Math.Min(batchKeys, keys.Count - done));
             List<KeyValue> items = await ReadAsync(source, some, cancellationToken);
             done += some.Count;
             await WriteAsync(items.ConvertAll(item => new Event { Kv = item }), cancellationToken);
             Interlocked.Add(ref _copied, items.Count);
-            most = (int)Math.Clamp(some.Count * (long)StoreListing.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, MaxBatchKeys);
+            batchKeys = (int)Math.Clamp(some.Count * (long)StoreListing.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, MaxBatchKeys);
         }
     }
 
@@ -156,7 +156,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
                 .ToDictionary(item => item.Key, KeyComparer.Instance);
             Dictionary<ReadOnlyMemory<byte>, KeyValue> originals = (await ReadAsync(source, [.. some], cancellationToken))
                 .ToDictionary(item => item.Key, KeyComparer.Instance);
-            different.AddRange(some.Select(key => new KeyPair(originals.GetValueOrDefault(key), copies.GetValueOrDefault(key))).Where(pair => !pair.AreAlike));
+            different.AddRange(some.Select(key => new KeyPair(originals.GetValueOrDefault(key), copies.GetValueOrDefault(key))).Where(pair => !pair.AreEqual));
         }
 
         return different;
@@ -173,7 +173,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return keys;
     }
 
-    /// <summary>Deletes the keys that only the new store has, or refuses to go on.</summary>
+    /// <summary>Deletes the keys that only the new store has, or throws unless <c>--delete</c> is given.</summary>
     private async Task DeleteOthersAsync(List<KeyValue> keys, bool deletesOthers, CancellationToken cancellationToken)
     {
         HashSet<ReadOnlyMemory<byte>> known = new(keys.Select(key => key.Key), KeyComparer.Instance);
@@ -194,8 +194,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     private static async Task<List<KeyValue>> ReadAsync(EtcdClient store, List<ReadOnlyMemory<byte>> keys, CancellationToken cancellationToken)
     {
         TxnRequest gets = new() { Success = keys.ConvertAll(key => new RequestOp { RequestRange = new RangeRequest { Key = key } }) };
-        TxnResponse answer = await store.CallAsync(EtcdMethods.Txn, gets, cancellationToken);
-        return [.. answer.Responses!.SelectMany(response => response.ResponseRange!.Kvs ?? [])];
+        TxnResponse response = await store.CallAsync(EtcdMethods.Txn, gets, cancellationToken);
+        return [.. response.Responses!.SelectMany(response => response.ResponseRange!.Kvs ?? [])];
     }
 
     /// <summary>Applies changes of different keys to the new store, in transactions of limited size.</summary>
@@ -259,4 +259,20 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             _shownAtMs = Environment.TickCount64;
         }
     }
+}
+
+/// <summary>Keeps the creation order within a directory. Keys of one transaction share a revision and are ordered by name, so a batch may only hold
+/// ascending names.</summary>
+internal sealed class CreationOrder
+{
+    private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> _last = new(KeyComparer.Instance);
+
+    /// <summary>A key up to its last slash.</summary>
+    public static ReadOnlyMemory<byte> DirectoryOf(ReadOnlyMemory<byte> key) => key[..(key.Span.LastIndexOf((byte)'/') + 1)];
+
+    /// <summary>Whether a key may be created together with those before it.</summary>
+    public bool Allows(ReadOnlyMemory<byte> key) =>
+        !_last.TryGetValue(DirectoryOf(key), out ReadOnlyMemory<byte> last) || last.Span.SequenceCompareTo(key.Span) < 0;
+
+    public void Add(ReadOnlyMemory<byte> key) => _last[DirectoryOf(key)] = key;
 }

@@ -10,10 +10,9 @@ internal static class EtcdImportCommand
 {
     private const int DifferencesShown = 10;
 
-    /// <summary>Runs it.</summary>
-    /// <param name="session">Names the cluster to copy to.</param>
+    /// <param name="session">The target cluster.</param>
     /// <param name="options">What to copy, and how.</param>
-    /// <param name="cancellationToken">Ctrl-C: the moment of the switch.</param>
+    /// <param name="cancellationToken">Cancelled by Ctrl-C, which starts the cutover.</param>
     public static async Task<int> RunAsync(Session session, EtcdImportOptions options, CancellationToken cancellationToken)
     {
         KeySpan range = KeySpan.OfPrefix(options.Prefix);
@@ -28,15 +27,15 @@ internal static class EtcdImportCommand
             await source.LogInAsync(cancellationToken);
             await target.LogInAsync(cancellationToken);
             RangeResponse first = await source.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
-            RangeResponse there = await target.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
-            if (first.Header!.ClusterId == there.Header!.ClusterId)
+            RangeResponse targetFirst = await target.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
+            if (first.Header!.ClusterId == targetFirst.Header!.ClusterId)
             {
                 throw new UsageException($"{source.Name} and {target.Name} are the same cluster; say with --endpoints where to copy to");
             }
 
             ChangeFeed feed = new(source, range, after: first.Header.Revision);
             using var copying = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            Task renewing = KeepAsync(leases, copying, end.Token);
+            Task renewing = KeepAliveAsync(leases, copying, end.Token);
             background = Task.WhenAll(feed.RunAsync(end.Token), renewing);
             try
             {
@@ -60,10 +59,10 @@ internal static class EtcdImportCommand
 
             session.Note("users and roles are not copied: if etcd has any, create them here too");
             session.Note("comparing both stores; press Ctrl-C again to stop");
-            using CancellationTokenSource impatient = new();
-            using PosixSignalRegistration again = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => impatient.Cancel());
-            List<KeyPair> different = await import.CompareAsync(feed, impatient.Token);
-            return Report(session, import, leases, feed, different, await EtcdImport.IsWrittenToAsync(feed, impatient.Token), options.IsOnce);
+            using CancellationTokenSource abort = new();
+            using PosixSignalRegistration again = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => abort.Cancel());
+            List<KeyPair> different = await import.CompareAsync(feed, abort.Token);
+            return Report(session, import, leases, feed, different, await EtcdImport.IsWrittenToAsync(feed, abort.Token), options.IsOnce);
         }
         catch (EtcdException e)
         {
@@ -77,12 +76,12 @@ internal static class EtcdImportCommand
         }
     }
 
-    /// <summary>Renews the leases. If that fails, copying has no use any more.</summary>
-    private static async Task KeepAsync(LeaseCopies leases, CancellationTokenSource copying, CancellationToken cancellationToken)
+    /// <summary>Renews the leases. If that fails, the copy is cancelled.</summary>
+    private static async Task KeepAliveAsync(LeaseCopies leases, CancellationTokenSource copying, CancellationToken cancellationToken)
     {
         try
         {
-            await leases.KeepAsync(cancellationToken);
+            await leases.KeepAliveAsync(cancellationToken);
         }
         catch (EtcdException)
         {
@@ -124,7 +123,7 @@ internal static class EtcdImportCommand
 
 /// <summary>What to copy from etcd.</summary>
 /// <param name="Source">etcd's endpoints.</param>
-/// <param name="Prefix">The keys begin with it.</param>
+/// <param name="Prefix">Only keys with this prefix are copied.</param>
 /// <param name="IsOnce">Whether to stop as soon as everything is copied.</param>
 /// <param name="DeletesOthers">Whether to delete keys that etcd does not have.</param>
 internal sealed record EtcdImportOptions(IReadOnlyList<Uri> Source, byte[] Prefix, bool IsOnce, bool DeletesOthers);

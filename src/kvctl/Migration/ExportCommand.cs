@@ -10,7 +10,6 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary><c>export [PREFIX]</c>: keys and values as lines of JSON, for <c>import</c>.</summary>
 internal static class ExportCommand
 {
-    /// <summary>How often it shows progress.</summary>
     private const long ProgressPeriodMs = 2000;
 
     public static Command Create()
@@ -30,15 +29,15 @@ internal static class ExportCommand
         {
             KeyRange range = KeyRange.Prefix(Session.KeyBytes("prefix", session.Parsed.GetValue(prefix)!));
             long keys = 0;
-            long shownUntil = Environment.TickCount64 + ProgressPeriodMs;
+            long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
             await foreach (KvItem item in session.Client.ListAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken))
             {
                 session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Write(json => Json.WritePair(json, item.Key.Span, item.Value.Span)) + "\n"));
                 keys++;
-                if (Environment.TickCount64 >= shownUntil)
+                if (Environment.TickCount64 >= nextProgressMs)
                 {
                     session.Note($"exported {Words.Count(keys, "key")} so far");
-                    shownUntil = Environment.TickCount64 + ProgressPeriodMs;
+                    nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
 

@@ -13,7 +13,7 @@ internal static class ImportCommand
     /// <summary>Keys in one transaction; the most that a transaction can write is 128.</summary>
     private const int MaxBatchKeys = 100;
 
-    /// <summary>A transaction with more than this is sent: it may have 4 MiB.</summary>
+    /// <summary>A batch is sent at this size, well below a transaction's limit of 4 MiB.</summary>
     private const long MaxBatchBytes = 1 << 20;
 
     private const long ProgressPeriodMs = 2000;
@@ -22,7 +22,7 @@ internal static class ImportCommand
     {
         var file = new Argument<string?>("FILE")
         {
-            Description = "What kvctl export has written. - reads it from standard input.",
+            Description = "A file written by kvctl export. - reads it from standard input.",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var etcd = new Option<string?>("--from-etcd")
@@ -38,7 +38,7 @@ internal static class ImportCommand
             "import",
             "Writes the keys and values of a file, up to 100 keys at once. Each line is a JSON object with \"key\" and \"value\", and \"encoding\": utf8 for "
             + "plain strings, or base64. Existing keys are replaced; others stay. If it stops halfway, run it again. An import into a store without keys, "
-            + "and every import from etcd, first raises the revision and compacts all history, so that clients who move read everything again.")
+            + "and every import from etcd, first raises the revision and compacts all history, so that migrated clients read everything again.")
         { file, etcd, prefix, once, delete };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
@@ -67,14 +67,14 @@ internal static class ImportCommand
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            throw new UsageException($"FILE '{path}' cannot be read: {FileProblem.Of(path, e)}");
+            throw new UsageException($"FILE '{path}' cannot be read: {FileErrors.Of(path, e)}");
         }
     }
 
     private static async Task<int> ImportAsync(Session session, string what, StreamReader lines, CancellationToken cancellationToken)
     {
         long written = 0;
-        long shownUntil = Environment.TickCount64 + ProgressPeriodMs;
+        long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
         SortedDictionary<byte[], byte[]> batch = new(Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right)));
         long bytes = 0;
         try
@@ -100,10 +100,10 @@ internal static class ImportCommand
 
                 batch.Add(key, value);
                 bytes += key.Length + value.Length;
-                if (Environment.TickCount64 >= shownUntil)
+                if (Environment.TickCount64 >= nextProgressMs)
                 {
                     session.Note($"imported {Words.Count(written, "key")} so far");
-                    shownUntil = Environment.TickCount64 + ProgressPeriodMs;
+                    nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
 
@@ -127,7 +127,7 @@ internal static class ImportCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>A store without keys takes the place of the file's source. One with keys keeps its history.</summary>
+    /// <summary>Raises the revision of an empty store, which replaces the file's source. A store with keys keeps its history.</summary>
     private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
     {
         string reason = "the store has keys already";

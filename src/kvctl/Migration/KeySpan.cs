@@ -2,7 +2,7 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>A range of keys as etcd's requests name it: from a key up to an end, which does not belong to it.</summary>
+/// <summary>The key range [Key, End), as in etcd's requests.</summary>
 internal readonly record struct KeySpan(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)
 {
     /// <summary>As a key or an end: no bound on this side.</summary>
@@ -31,4 +31,21 @@ internal readonly record struct KeySpan(ReadOnlyMemory<byte> Key, ReadOnlyMemory
 
     /// <summary>A request for the first keys.</summary>
     public RangeRequest ToRequest(int limit, bool keysOnly) => new() { Key = Key, RangeEnd = End, Limit = limit, KeysOnly = keysOnly };
+}
+
+/// <summary>Compares keys by their bytes.</summary>
+internal sealed class KeyComparer : IEqualityComparer<ReadOnlyMemory<byte>>
+{
+    public static readonly KeyComparer Instance = new();
+
+    /// <inheritdoc/>
+    public bool Equals(ReadOnlyMemory<byte> x, ReadOnlyMemory<byte> y) => x.Span.SequenceEqual(y.Span);
+
+    /// <inheritdoc/>
+    public int GetHashCode(ReadOnlyMemory<byte> obj)
+    {
+        HashCode hash = default;
+        hash.AddBytes(obj.Span);
+        return hash.ToHashCode();
+    }
 }

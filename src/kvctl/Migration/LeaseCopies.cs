@@ -4,10 +4,10 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Copies leases with their ids, so that clients can go on renewing them in the new store. Until then it renews the copies as long as the originals
+/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until then it renews the copies as long as the originals
 /// exist.</summary>
-/// <param name="source">Has the originals.</param>
-/// <param name="target">Gets the copies.</param>
+/// <param name="source">The store with the original leases.</param>
+/// <param name="target">The store that gets the copies.</param>
 /// <param name="copiesUnused">Whether to copy leases without keys too.</param>
 internal sealed class LeaseCopies(EtcdClient source, EtcdClient target, bool copiesUnused)
 {
@@ -19,7 +19,6 @@ internal sealed class LeaseCopies(EtcdClient source, EtcdClient target, bool cop
 
     private readonly ConcurrentDictionary<long, Copy> _copies = [];
 
-    /// <summary>How many there are.</summary>
     public int Count => _copies.Count;
 
     /// <summary>Copies a lease unless that has been done.</summary>
@@ -31,28 +30,28 @@ internal sealed class LeaseCopies(EtcdClient source, EtcdClient target, bool cop
             return id;
         }
 
-        LeaseTimeToLiveResponse terms = await source.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = id }, cancellationToken);
-        if (terms.GrantedTtl <= 0)
+        LeaseTimeToLiveResponse original = await source.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = id }, cancellationToken);
+        if (original.GrantedTtl <= 0)
         {
             return 0;
         }
 
         try
         {
-            await target.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = id, Ttl = terms.GrantedTtl }, cancellationToken);
+            await target.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = id, Ttl = original.GrantedTtl }, cancellationToken);
         }
         catch (EtcdException e) when (e.Code == StatusCode.FailedPrecondition)
         {
             // It exists: an earlier run has copied it.
         }
 
-        _copies[id] = new Copy(terms.GrantedTtl, RenewedMs: 0);
+        _copies[id] = new Copy(original.GrantedTtl, RenewedMs: 0);
         return id;
     }
 
     /// <summary>Renews the copies until it is cancelled.</summary>
     /// <exception cref="EtcdException">A store cannot be reached, or a copy has ended too early.</exception>
-    public async Task KeepAsync(CancellationToken cancellationToken)
+    public async Task KeepAliveAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
         {
@@ -84,23 +83,23 @@ internal sealed class LeaseCopies(EtcdClient source, EtcdClient target, bool cop
     private async Task<bool> RenewAsync(
         AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call, List<long> due, long now, CancellationToken cancellationToken)
     {
-        Task asking = AskAsync();
-        for (int answered = 0; answered < due.Count && await call.ResponseStream.MoveNext(cancellationToken); answered++)
+        Task sending = SendAsync();
+        for (int received = 0; received < due.Count && await call.ResponseStream.MoveNext(cancellationToken); received++)
         {
-            LeaseKeepAliveResponse answer = call.ResponseStream.Current;
-            if (answer.Ttl <= 0)
+            LeaseKeepAliveResponse response = call.ResponseStream.Current;
+            if (response.Ttl <= 0)
             {
                 throw new EtcdException(
-                    $"lease {answer.Id} ended in the cluster before it ended in etcd, and its keys with it. Run the same command again", StatusCode.Aborted);
+                    $"lease {response.Id} ended in the cluster before it ended in etcd, and its keys with it. Run the same command again", StatusCode.Aborted);
             }
 
-            _copies.TryUpdate(answer.Id, new Copy(answer.Ttl, now), _copies.GetValueOrDefault(answer.Id));
+            _copies.TryUpdate(response.Id, new Copy(response.Ttl, now), _copies.GetValueOrDefault(response.Id));
         }
 
-        await asking;
+        await sending;
         return true;
 
-        async Task AskAsync()
+        async Task SendAsync()
         {
             foreach (long id in due)
             {

@@ -11,7 +11,7 @@ internal static class StoreListing
 
     private const int MinPageKeys = 4;
 
-    /// <summary>etcd answers with as many keys as it is asked for, without their values at least.</summary>
+    /// <summary>The page size for keys without values. etcd sets no limit of its own.</summary>
     private const int MaxPageKeys = 10_000;
 
     /// <summary>Lists a range in the order of its keys, each as it is when its page is read.</summary>
@@ -39,10 +39,9 @@ internal static class StoreListing
         }
     }
 
-    /// <summary>Finds the keys that two stores do not have alike.</summary>
+    /// <summary>Finds the keys that differ between two stores.</summary>
     /// <param name="left">One store's keys, in their order.</param>
-    /// <param name="right">The other's.</param>
-    /// <param name="cancellationToken">Ends it.</param>
+    /// <param name="right">The other store's keys, in their order.</param>
     public static async IAsyncEnumerable<KeyPair> CompareAsync(
         IAsyncEnumerable<KeyValue> left, IAsyncEnumerable<KeyValue> right, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -54,7 +53,7 @@ internal static class StoreListing
         {
             int order = one is null ? 1 : other is null ? -1 : one.Key.Span.SequenceCompareTo(other.Key.Span);
             KeyPair pair = new(order <= 0 ? one : null, order >= 0 ? other : null);
-            if (!pair.AreAlike)
+            if (!pair.AreEqual)
             {
                 yield return pair;
             }
@@ -67,13 +66,12 @@ internal static class StoreListing
     private static async Task<KeyValue?> NextAsync(IAsyncEnumerator<KeyValue> items) => await items.MoveNextAsync() ? items.Current : null;
 }
 
-/// <summary>A key as two stores have it; null where it is missing.</summary>
+/// <summary>A key as two stores have it; null if a store lacks it.</summary>
 internal readonly record struct KeyPair(KeyValue? Left, KeyValue? Right)
 {
-    /// <summary>The key.</summary>
     public ReadOnlyMemory<byte> Key => (Left ?? Right)!.Key;
 
     /// <summary>Whether value and lease are the same. Revisions never are.</summary>
-    public bool AreAlike => (Left is null && Right is null)
+    public bool AreEqual => (Left is null && Right is null)
         || (Left is not null && Right is not null && Left.Lease == Right.Lease && Left.Value.Span.SequenceEqual(Right.Value.Span));
 }

@@ -4,38 +4,38 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>What the nodes of one cluster say, after asking every endpoint and every member.</summary>
+/// <summary>The status of one cluster, gathered from every endpoint and every member.</summary>
 internal sealed class ClusterView
 {
-    /// <summary>How long one node may take. A quick table that lacks a row is better than a complete one that takes long.</summary>
-    private static readonly TimeSpan MaxAnswerTime = TimeSpan.FromSeconds(2);
+    /// <summary>A short timeout per node: a quick table with a missing row is better than a slow, complete one.</summary>
+    private static readonly TimeSpan NodeTimeout = TimeSpan.FromSeconds(2);
 
-    private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> strangers)
+    private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
     {
         ClusterId = clusterId;
         Cluster = cluster;
         Rows = rows;
-        Strangers = strangers;
+        ForeignNodes = foreignNodes;
     }
 
     /// <summary>The id of the cluster that is shown; null if no node knows one.</summary>
     public string? ClusterId { get; }
 
-    /// <summary>The cluster as the best informed node sees it; null if no node could tell.</summary>
+    /// <summary>The members, from the leader if possible; null if no node returned them.</summary>
     public ClusterStatus? Cluster { get; }
 
     /// <summary>The members by name, then the endpoints that belong to no member.</summary>
     public IReadOnlyList<MemberRow> Rows { get; }
 
-    /// <summary>The endpoints at which a node of another cluster answers.</summary>
-    public IReadOnlyList<ForeignNode> Strangers { get; }
+    /// <summary>The endpoints at which a node of another cluster responds.</summary>
+    public IReadOnlyList<ForeignNode> ForeignNodes { get; }
 
-    public bool IsAnyoneThere => Rows.Any(row => row.Status is not null);
+    public bool HasReachableNode => Rows.Any(row => row.Status is not null);
 
     /// <summary>The leader according to the node with the highest term; null if that node knows no leader.</summary>
     public string? Leader => Rows.Select(row => row.Status).OfType<NodeStatus>().MaxBy(status => (status.Term, status.Leader is { Length: > 0 }))?.Leader;
 
-    /// <summary>Whether the leader answers. If it has just died, the other nodes still name it.</summary>
+    /// <summary>Whether the leader responds. If it has just died, the other nodes still name it.</summary>
     public bool HasReachableLeader => Rows.Any(row => row.Name == Leader && row.Status is not null);
 
     public long Term => Rows.Max(row => row.Status?.Term) ?? 0;
@@ -62,21 +62,21 @@ internal sealed class ClusterView
             && other.Status.StateHash.Hash is { } hash && hash != one.Status.StateHash.Hash
         select ((MemberRow, MemberRow)?)(one, other)).FirstOrDefault();
 
-    /// <summary>Why nothing is shown if no node answered, and what to do.</summary>
-    public string DescribeAbsence(Session session)
+    /// <summary>The error message if no node responded.</summary>
+    public string DescribeUnreachable(Session session)
     {
         string asked = string.Join(", ", session.Endpoints.Select(endpoint => endpoint.Authority));
-        return Strangers.Count > 0
-            ? $"no node of cluster {ClusterId} answered ({asked}). {Describe(Strangers)}"
-            : $"no node answered ({asked}). Is the cluster up, and are these its addresses (--endpoints)?";
+        return ForeignNodes.Count > 0
+            ? $"no node of cluster {ClusterId} responded ({asked}). {Describe(ForeignNodes)}"
+            : $"no node responded ({asked}). Is the cluster up, and are these its addresses (--endpoints)?";
     }
 
     /// <summary>Which endpoints belong to which other clusters.</summary>
-    public static string Describe(IReadOnlyList<ForeignNode> strangers) =>
-        string.Join("; ", strangers.GroupBy(node => node.ClusterId, node => node.Address)
+    public static string Describe(IReadOnlyList<ForeignNode> foreignNodes) =>
+        string.Join("; ", foreignNodes.GroupBy(node => node.ClusterId, node => node.Address)
             .Select(cluster => $"{string.Join(", ", cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to another cluster, {cluster.Key}"));
 
-    /// <summary>Asks all nodes at the same time.</summary>
+    /// <summary>Queries all nodes in parallel.</summary>
     /// <exception cref="RaftStoreException">Every node refuses the user, or has a certificate that is not trusted.</exception>
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
@@ -85,96 +85,96 @@ internal sealed class ClusterView
             Endpoints = session.Endpoints,
             Tls = session.Tls,
             Authorization = session.Authorization,
-            Timeout = session.Timeout < MaxAnswerTime ? session.Timeout : MaxAnswerTime,
+            Timeout = session.Timeout < NodeTimeout ? session.Timeout : NodeTimeout,
             UnreachableRounds = 1,
         });
-        Answered[] everyone = await AskAllAsync(client, session.Endpoints, cancellationToken);
-        if (everyone.All(answer => answer.Status is null) && everyone.Select(answer => answer.Failure).FirstOrDefault(IsRefusal) is { } refusal)
+        StatusResponse[] initial = await GetStatusesAsync(client, session.Endpoints, cancellationToken);
+        if (initial.All(response => response.Status is null) && initial.Select(response => response.Failure).FirstOrDefault(IsRejection) is { } rejection)
         {
-            throw refusal;
+            throw rejection;
         }
 
-        string? clusterId = session.ClusterId ?? MostCommonCluster(everyone);
-        Answered[] answers = [.. everyone.Where(answer => !IsStranger(answer))];
-        (ClusterStatus? cluster, bool isLeadersWord) = await ClusterOfAsync(client, answers, cancellationToken);
-        Uri[] further = [.. FurtherMembers(cluster, answers)];
-        Answered[] all = [.. answers, .. (await AskAllAsync(client, further, cancellationToken)).Where(answer => !IsStranger(answer))];
-        return new ClusterView(clusterId ?? cluster?.ClusterId, cluster, Merge(cluster, isLeadersWord, all, session.EndpointsAreGiven),
-            [.. everyone.Where(IsStranger).Select(answer => new ForeignNode(answer.Endpoint.Authority, answer.Status!.ClusterId!))]);
+        string? clusterId = session.ClusterId ?? MostCommonCluster(initial);
+        StatusResponse[] responses = [.. initial.Where(response => !IsForeign(response))];
+        (ClusterStatus? cluster, bool isFromLeader) = await ClusterOfAsync(client, responses, cancellationToken);
+        Uri[] further = [.. UnqueriedMembers(cluster, responses)];
+        StatusResponse[] all = [.. responses, .. (await GetStatusesAsync(client, further, cancellationToken)).Where(response => !IsForeign(response))];
+        return new ClusterView(clusterId ?? cluster?.ClusterId, cluster, Merge(cluster, isFromLeader, all, session.HasExplicitEndpoints),
+            [.. initial.Where(IsForeign).Select(response => new ForeignNode(response.Endpoint.Authority, response.Status!.ClusterId!))]);
 
-        bool IsStranger(Answered answer) => answer.Status?.ClusterId is { } id && id != clusterId;
+        bool IsForeign(StatusResponse response) => response.Status?.ClusterId is { } id && id != clusterId;
     }
 
     /// <summary>The cluster that most endpoints belong to; of several, the one named first.</summary>
-    private static string? MostCommonCluster(Answered[] answers) =>
-        answers.Select(answer => answer.Status?.ClusterId).OfType<string>().GroupBy(id => id).MaxBy(group => group.Count())?.Key;
+    private static string? MostCommonCluster(StatusResponse[] responses) =>
+        responses.Select(response => response.Status?.ClusterId).OfType<string>().GroupBy(id => id).MaxBy(group => group.Count())?.Key;
 
-    private static Task<Answered[]> AskAllAsync(RaftStoreClient client, IEnumerable<Uri> endpoints, CancellationToken cancellationToken) =>
+    private static Task<StatusResponse[]> GetStatusesAsync(RaftStoreClient client, IEnumerable<Uri> endpoints, CancellationToken cancellationToken) =>
         Task.WhenAll(endpoints.Select(async endpoint =>
         {
             try
             {
-                return new Answered(endpoint, await client.StatusAsync(endpoint, cancellationToken));
+                return new StatusResponse(endpoint, await client.StatusAsync(endpoint, cancellationToken));
             }
             catch (RaftStoreException failure)
             {
-                return new Answered(endpoint, null, failure);
+                return new StatusResponse(endpoint, null, failure);
             }
         }));
 
-    private static bool IsRefusal(RaftStoreException? failure) =>
+    private static bool IsRejection(RaftStoreException? failure) =>
         failure is { Status: 401 or 403 } or { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } };
 
-    /// <summary>Asks the leader first, since it knows most. Any other node knows at least the members.</summary>
-    private static async Task<(ClusterStatus? Cluster, bool IsLeadersWord)> ClusterOfAsync(RaftStoreClient client, Answered[] answers,
+    /// <summary>Queries the leader first, because only it knows the members' health.</summary>
+    private static async Task<(ClusterStatus? Cluster, bool IsFromLeader)> ClusterOfAsync(RaftStoreClient client, StatusResponse[] responses,
         CancellationToken cancellationToken)
     {
-        foreach (Answered answer in answers.Where(answer => answer.Status is not null)
-            .OrderByDescending(answer => (answer.Status!.Role == "leader", answer.Status.Term)))
+        foreach (StatusResponse response in responses.Where(response => response.Status is not null)
+            .OrderByDescending(response => (response.Status!.Role == "leader", response.Status.Term)))
         {
             try
             {
-                return (await client.ClusterAsync(answer.Endpoint, cancellationToken), answer.Status!.Role == "leader");
+                return (await client.ClusterAsync(response.Endpoint, cancellationToken), response.Status!.Role == "leader");
             }
             catch (RaftStoreException)
             {
-                // Try the next node. If none can tell, the table shows what each node reports about itself.
+                // Try the next node. If all fail, the table shows what each node reports about itself.
             }
         }
 
         return (null, false);
     }
 
-    private static IEnumerable<Uri> FurtherMembers(ClusterStatus? cluster, Answered[] answers)
+    private static IEnumerable<Uri> UnqueriedMembers(ClusterStatus? cluster, StatusResponse[] responses)
     {
-        var asked = answers.Select(answer => answer.Endpoint.Authority).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        var asked = responses.Select(response => response.Endpoint.Authority).ToHashSet(StringComparer.OrdinalIgnoreCase);
         foreach (ClusterMember member in cluster?.Members ?? [])
         {
-            if (!Array.Exists(answers, answer => answer.Is(member)) && AddressOf(member) is { } address && !asked.Contains(address.Authority))
+            if (!Array.Exists(responses, response => response.Is(member)) && AddressOf(member) is { } address && !asked.Contains(address.Authority))
             {
                 yield return address;
             }
         }
     }
 
-    private static List<MemberRow> Merge(ClusterStatus? cluster, bool isLeadersWord, Answered[] answers, bool endpointsAreGiven)
+    private static List<MemberRow> Merge(ClusterStatus? cluster, bool isFromLeader, StatusResponse[] responses, bool hasExplicitEndpoints)
     {
         var rows = new List<MemberRow>();
-        var left = answers.ToList();
+        var left = responses.ToList();
         foreach (ClusterMember member in cluster?.Members ?? [])
         {
-            Answered? answer = left.Find(candidate => candidate.Is(member))
+            StatusResponse? response = left.Find(candidate => candidate.Is(member))
                 ?? left.Find(candidate => candidate.Status is null && AddressOf(member)?.Authority == candidate.Endpoint.Authority);
-            left.RemoveAll(candidate => candidate == answer || candidate.Is(member));
-            rows.Add(new MemberRow(member.Name, answer?.Endpoint ?? AddressOf(member), answer?.Status, member, isLeadersWord));
+            left.RemoveAll(candidate => candidate == response || candidate.Is(member));
+            rows.Add(new MemberRow(member.Name, response?.Endpoint ?? AddressOf(member), response?.Status, member, isFromLeader));
         }
 
-        foreach (Answered answer in left)
+        foreach (StatusResponse response in left)
         {
-            // Default addresses may be unused. An address that the user named should answer.
-            if (answer.Status is not null || endpointsAreGiven)
+            // Default addresses may be unused. An address that the user named should respond.
+            if (response.Status is not null || hasExplicitEndpoints)
             {
-                rows.Add(new MemberRow(answer.Status?.Name, answer.Endpoint, answer.Status, null, false));
+                rows.Add(new MemberRow(response.Status?.Name, response.Endpoint, response.Status, null, false));
             }
         }
 
@@ -190,12 +190,44 @@ internal sealed class ClusterView
             ? origin
             : null;
 
-    private sealed record Answered(Uri Endpoint, NodeStatus? Status, RaftStoreException? Failure = null)
+    private sealed record StatusResponse(Uri Endpoint, NodeStatus? Status, RaftStoreException? Failure = null)
     {
-        /// <summary>Whether that member answered. A node that is still starting knows only its name.</summary>
+        /// <summary>Whether that member responded. A node that is still starting knows only its name.</summary>
         public bool Is(ClusterMember member) => Status is not null && (Status.Id is null ? Status.Name == member.Name : Status.Id == member.Id);
     }
 }
 
 /// <summary>A node that belongs to a cluster other than the one shown.</summary>
 internal sealed record ForeignNode(string Address, string ClusterId);
+
+/// <summary>One row of <c>status</c>.</summary>
+/// <param name="Name">The member's name; null for an endpoint that did not respond and belongs to no known member.</param>
+/// <param name="Endpoint">Its client address.</param>
+/// <param name="Status">What the member reports; null if it did not respond.</param>
+/// <param name="Member">What the cluster reports about it; null if unknown.</param>
+/// <param name="IsFromLeader">Whether <paramref name="Member"/> comes from the leader. Only the leader knows the health of the others.</param>
+internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader)
+{
+    /// <summary>Its client address, without the scheme.</summary>
+    public string? Address => Endpoint?.Authority;
+
+    /// <summary>The member's health, in a word or two.</summary>
+    public string Health => (Status, Member) switch
+    {
+        (null, _) => "unreachable",
+        ({ Phase: { } phase and not "running" }, _) => phase,
+        ({ Leader: null or "" }, _) => "no leader",
+        ({ HasLogSpace: false }, _) => "disk full",
+        ({ HasMemory: false }, _) => "memory full",
+        (_, { Healthy: false }) when IsFromLeader => "cut off from leader",
+        (_, { Snapshot: { } snapshot }) => Describe(snapshot),
+        _ => "healthy",
+    };
+
+    /// <summary>The text for a member that is too far behind for the leader's log, and gets a snapshot instead.</summary>
+    public static string Describe(SnapshotTransfer snapshot) => $"receiving snapshot, {snapshot.HeldBytes * 100 / Math.Max(1, snapshot.Bytes)} %";
+
+    /// <summary>How many committed entries the member still lacks; null if it does not respond, because the number is unknown then.</summary>
+    public long? LagBehind(long commitIndex) =>
+        Status is { Role: not null } status ? Member?.Lag ?? Math.Max(0, commitIndex - status.AppliedIndex) : null;
+}

@@ -5,11 +5,11 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>A saved cluster: how to reach it, and which one it must be.</summary>
+/// <summary>A named cluster: its endpoints, id and CA.</summary>
 /// <param name="Endpoints">Client addresses, separated by commas, as for <c>--endpoints</c>.</param>
-/// <param name="ClusterId">Its id; null accepts any cluster.</param>
-/// <param name="Authorities">The file in <c>--cacert</c>; null for the authorities of the system.</param>
-internal sealed record SavedContext(string Endpoints, string? ClusterId, string? Authorities);
+/// <param name="ClusterId">The expected cluster id; null accepts any.</param>
+/// <param name="CaFile">The file in <c>--cacert</c>; null for the system's trust store.</param>
+internal sealed record SavedContext(string Endpoints, string? ClusterId, string? CaFile);
 
 /// <summary>The saved contexts of a user: one JSON file that only the user can read. Fields of newer versions are kept.</summary>
 internal sealed class ContextFile
@@ -27,7 +27,7 @@ internal sealed class ContextFile
         _root = root;
     }
 
-    /// <summary>The context that is used if the command line names no other; null for none.</summary>
+    /// <summary>The name of the default context; null for none.</summary>
     public string? Current
     {
         get => Text(_root, "current");
@@ -48,7 +48,7 @@ internal sealed class ContextFile
     {
         string? path = io.Environment("XDG_CONFIG_HOME") is { } given && Path.IsPathFullyQualified(given) ? Path.Combine(given, "kvctl", "contexts.json")
             : (io.Environment("HOME") ?? io.Environment("USERPROFILE")) is { } home && Path.IsPathFullyQualified(home)
-            ? Path.Combine(home, ".config", "kvctl", "contexts.json") : null;
+                ? Path.Combine(home, ".config", "kvctl", "contexts.json") : null;
         if (path is null)
         {
             return new ContextFile(path, []);
@@ -69,7 +69,7 @@ internal sealed class ContextFile
     }
 
     /// <summary>The context with that name.</summary>
-    /// <exception cref="UsageException">There is none.</exception>
+    /// <exception cref="UsageException">It does not exist.</exception>
     public SavedContext Get(string name) => Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints
         ? new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"))
         : throw new UsageException(Names.Count == 0
@@ -86,7 +86,7 @@ internal sealed class ContextFile
 
         saved["endpoints"] = context.Endpoints;
         saved["clusterId"] = context.ClusterId;
-        saved["cacert"] = context.Authorities;
+        saved["cacert"] = context.CaFile;
     }
 
     /// <summary>Removes a context, if there is one with that name.</summary>
@@ -125,7 +125,7 @@ internal sealed class ContextFile
         return Tokens.Count < before;
     }
 
-    /// <summary>Writes the file in one step: a crash leaves the old one or the new one.</summary>
+    /// <summary>Replaces the file atomically.</summary>
     /// <exception cref="UsageException">The file cannot be written.</exception>
     public void Save()
     {
@@ -168,7 +168,7 @@ internal sealed class ContextFile
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or StorageIoException)
         {
-            throw new UsageException($"the contexts cannot be saved: {FileProblem.Of(path, e)}; set XDG_CONFIG_HOME to a directory that you can write to");
+            throw new UsageException($"the contexts cannot be saved: {FileErrors.Of(path, e)}; set XDG_CONFIG_HOME to a directory that you can write to");
         }
     }
 

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>The options that say who uses kvctl.</summary>
+/// <summary>The authentication options: <c>--user</c> and <c>--token-file</c>.</summary>
 internal sealed class Credentials
 {
     private const string PasswordVariable = "KVCTL_PASSWORD";
@@ -13,14 +13,14 @@ internal sealed class Credentials
 
     private readonly Option<string?> _user = new("--user")
     {
-        Description = "Your user name. The password comes from KVCTL_PASSWORD, or is asked for. See also kvctl login.",
+        Description = "Your user name. The password comes from KVCTL_PASSWORD, or from a prompt. See also kvctl login.",
         HelpName = "NAME",
         Recursive = true,
     };
 
     private readonly Option<string?> _tokenFile = new("--token-file")
     {
-        Description = "A file with a token. Default: the token in KVCTL_TOKEN, else that of kvctl login, unless there is a --cert.",
+        Description = "A file with a bearer token. Default: KVCTL_TOKEN, else the saved login unless --cert is given.",
         HelpName = "FILE",
         Recursive = true,
     };
@@ -34,8 +34,8 @@ internal sealed class Credentials
     /// <summary>The name in <c>--user</c>, or null.</summary>
     public string? User(ParseResult parsed) => parsed.GetValue(_user);
 
-    /// <summary>What to show to the nodes; null for nothing.</summary>
-    /// <param name="hasCertificate">Whether the user has given a certificate. Then it says who they are, and not an earlier login.</param>
+    /// <summary>The <c>Authorization</c> header; null to send none.</summary>
+    /// <param name="hasCertificate">Whether there is a client certificate. It takes precedence over a saved login.</param>
     public AuthenticationHeaderValue? Read(ParseResult parsed, CommandIo io, IReadOnlyList<Uri> endpoints, bool hasCertificate)
     {
         if (User(parsed) is { } user)
@@ -50,8 +50,8 @@ internal sealed class Credentials
         return token is null ? null : new AuthenticationHeaderValue("Bearer", token);
     }
 
-    /// <summary>A password from <c>KVCTL_PASSWORD</c>, or typed on the terminal, which does not show it.</summary>
-    /// <exception cref="UsageException">There is neither.</exception>
+    /// <summary>A password from <c>KVCTL_PASSWORD</c>, or from a prompt.</summary>
+    /// <exception cref="UsageException">The variable is not set, and there is no terminal.</exception>
     public static string Password(CommandIo io, string prompt, string variable = PasswordVariable)
     {
         if (io.Environment(variable) is { Length: > 0 } given)
@@ -78,7 +78,7 @@ internal sealed class Credentials
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"--token-file: {FileProblem.Of(path, e)}");
+            throw new UsageException($"--token-file: {FileErrors.Of(path, e)}");
         }
     }
 }

@@ -23,7 +23,7 @@ internal sealed class GlobalOptions
 
     private readonly Option<string?> _context = new("--context")
     {
-        Description = "A cluster saved with kvctl context add. Default: the one in use.",
+        Description = "A cluster saved with kvctl context add. Default: the current context.",
         HelpName = "NAME",
         Recursive = true,
     };
@@ -54,18 +54,17 @@ internal sealed class GlobalOptions
 
     private readonly Option<string> _consistency = new("--consistency")
     {
-        Description = "linearizable: sees every earlier write. stale: whatever the asked node has, even without a quorum.",
+        Description = "linearizable: sees every earlier write. stale: reads one node's state, even without a quorum.",
         HelpName = "linearizable|stale",
         Recursive = true,
         DefaultValueFactory = _ => "linearizable",
     };
 
-    private readonly Option<string?> _authorities = File("--cacert", "For https:// endpoints: the authorities to trust, in PEM. Default: KVCTL_CACERT, else "
+    private readonly Option<string?> _caFile = File("--cacert", "For https:// endpoints: the CA certificates to trust, in PEM. Default: KVCTL_CACERT, else "
         + "those of the saved context or the system.");
-    private readonly Option<string?> _certificate = File("--cert", "A certificate to show to the nodes, in PEM. Default: KVCTL_CERT.");
+    private readonly Option<string?> _certificate = File("--cert", "The client certificate, in PEM. Default: KVCTL_CERT.");
     private readonly Option<string?> _key = File("--key", "The key of --cert. Default: KVCTL_KEY.");
 
-    /// <summary>Who uses kvctl.</summary>
     public Credentials Credentials { get; } = new();
 
     public void AddTo(RootCommand root)
@@ -76,7 +75,7 @@ internal sealed class GlobalOptions
         root.Options.Add(_timeout);
         root.Options.Add(_output);
         root.Options.Add(_consistency);
-        root.Options.Add(_authorities);
+        root.Options.Add(_caFile);
         root.Options.Add(_certificate);
         root.Options.Add(_key);
         Credentials.AddTo(root);
@@ -100,13 +99,13 @@ internal sealed class GlobalOptions
 
     public TimeSpan Timeout(ParseResult parsed) => Durations.Parse("--timeout", parsed.GetValue(_timeout)!);
 
-    /// <summary>How to use TLS; null for the system's way.</summary>
-    /// <param name="saved">The authorities of the saved context, if it is used.</param>
+    /// <summary>The TLS options; null for the system's defaults.</summary>
+    /// <param name="saved">The CA file of the context in use.</param>
     public SslClientAuthenticationOptions? Tls(ParseResult parsed, CommandIo io, string? saved) => TlsFiles.Read(
-        ("--cacert", "--cert", "--key"), Authorities(parsed, io) ?? saved, Path(parsed, io, _certificate, "KVCTL_CERT"), Path(parsed, io, _key, "KVCTL_KEY"));
+        ("--cacert", "--cert", "--key"), CaFile(parsed, io) ?? saved, Path(parsed, io, _certificate, "KVCTL_CERT"), Path(parsed, io, _key, "KVCTL_KEY"));
 
-    /// <summary>The file with the authorities that the user has named; null for none.</summary>
-    public string? Authorities(ParseResult parsed, CommandIo io) => Path(parsed, io, _authorities, "KVCTL_CACERT");
+    /// <summary>The file in <c>--cacert</c> or <c>KVCTL_CACERT</c>; null if neither is set.</summary>
+    public string? CaFile(ParseResult parsed, CommandIo io) => Path(parsed, io, _caFile, "KVCTL_CACERT");
 
     /// <summary>Which cluster to talk to: the one the command line names, else KVCTL_ENDPOINTS, else the saved context in use.</summary>
     public Target Target(ParseResult parsed, CommandIo io)
@@ -121,16 +120,16 @@ internal sealed class GlobalOptions
         string? text = given ?? (name is null ? io.Environment("KVCTL_ENDPOINTS") : null);
         if (!string.IsNullOrWhiteSpace(text))
         {
-            return new Target(ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text), AreGiven: true, ClusterId(parsed, io));
+            return new Target(ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text), IsExplicit: true, ClusterId(parsed, io));
         }
 
         var file = ContextFile.Read(io);
         return (name ?? file.Current) is { } used && file.Get(used) is var context
-            ? new Target(ParseEndpoints($"context {used}", context.Endpoints), AreGiven: true, ClusterId(parsed, io) ?? context.ClusterId, context)
-            : new Target(ParseEndpoints("", DefaultEndpoints), AreGiven: false, ClusterId(parsed, io));
+            ? new Target(ParseEndpoints($"context {used}", context.Endpoints), IsExplicit: true, ClusterId(parsed, io) ?? context.ClusterId, context)
+            : new Target(ParseEndpoints("", DefaultEndpoints), IsExplicit: false, ClusterId(parsed, io));
     }
 
-    private static Option<string?> File(string name, string meaning) => new(name) { Description = meaning, HelpName = "FILE", Recursive = true };
+    private static Option<string?> File(string name, string description) => new(name) { Description = description, HelpName = "FILE", Recursive = true };
 
     private static string? Path(ParseResult parsed, CommandIo io, Option<string?> option, string variable) =>
         parsed.GetValue(option) ?? (io.Environment(variable) is { Length: > 0 } path ? path : null);
@@ -146,7 +145,7 @@ internal sealed class GlobalOptions
     }
 
     /// <summary>Parses addresses that are separated by commas.</summary>
-    /// <exception cref="UsageException">One is not an address, or there is none.</exception>
+    /// <exception cref="UsageException">An address is invalid, or the list is empty.</exception>
     public static List<Uri> ParseEndpoints(string source, string text)
     {
         var endpoints = new List<Uri>();
@@ -171,7 +170,7 @@ internal sealed class GlobalOptions
 
 /// <summary>The cluster that a command talks to.</summary>
 /// <param name="Endpoints">Client addresses of its nodes.</param>
-/// <param name="AreGiven">Whether the user named them. If not, they are the default ones, and some of those are usually unused.</param>
-/// <param name="ClusterId">The id that it must have; null if the endpoints decide.</param>
+/// <param name="IsExplicit">False for the default endpoints, some of which are usually unused.</param>
+/// <param name="ClusterId">The expected cluster id; null if the endpoints decide.</param>
 /// <param name="Context">The saved context that it comes from, or null.</param>
-internal sealed record Target(IReadOnlyList<Uri> Endpoints, bool AreGiven, string? ClusterId, SavedContext? Context = null);
+internal sealed record Target(IReadOnlyList<Uri> Endpoints, bool IsExplicit, string? ClusterId, SavedContext? Context = null);

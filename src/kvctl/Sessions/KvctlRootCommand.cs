@@ -46,7 +46,7 @@ internal static class CommandExtensions
             }
             catch (RaftStoreException e)
             {
-                return Failures.Report(root.Io, session?.IsJson == true, command.FullName()["kvctl ".Length..], e);
+                return RequestErrors.Report(root.Io, session?.IsJson == true, command.FullName()["kvctl ".Length..], e);
             }
             catch (OperationCanceledException)
             {

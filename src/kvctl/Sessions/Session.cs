@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>One run of a command: its options, its client and its output.</summary>
 internal sealed class Session : IDisposable
 {
-    /// <summary>Names the lock under which this program runs; see <c>kvctl lock</c>. Then its writes need that lock.</summary>
+    /// <summary><c>kvctl lock</c> sets this variable for its command. Writes then carry its fencing token.</summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
     private const int MaxKeyBytes = Kv.HardLimits.MaxKeyBytes;
@@ -28,11 +28,11 @@ internal sealed class Session : IDisposable
         Consistency = options.Consistency(parsed);
         Timeout = options.Timeout(parsed);
         Target target = options.Target(parsed, io);
-        _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.Authorities));
-        CaFile = options.Authorities(parsed, io);
+        _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.CaFile));
+        CaFile = options.CaFile(parsed, io);
         ClusterId = target.ClusterId;
         Endpoints = target.Endpoints;
-        EndpointsAreGiven = target.AreGiven;
+        HasExplicitEndpoints = target.IsExplicit;
         IsContext = target.Context is not null;
         _authorization = new Lazy<AuthenticationHeaderValue?>(() => options.Credentials.Read(parsed, io, target.Endpoints, HasCertificate));
     }
@@ -47,16 +47,16 @@ internal sealed class Session : IDisposable
 
     public TimeSpan Timeout { get; }
 
-    /// <summary>How to use TLS; null for the system's way.</summary>
+    /// <summary>The TLS options; null for the system's defaults.</summary>
     public SslClientAuthenticationOptions? Tls => _tls.Value;
 
     /// <summary>The file in <c>--cacert</c> or <c>KVCTL_CACERT</c>; null if neither is set.</summary>
     public string? CaFile { get; }
 
-    /// <summary>Whether the user has given a certificate of their own.</summary>
+    /// <summary>Whether there is a client certificate.</summary>
     public bool HasCertificate => Tls?.ClientCertificateContext is not null;
 
-    /// <summary>Who the user is; null if they have not said so.</summary>
+    /// <summary>The <c>Authorization</c> header; null without credentials.</summary>
     public AuthenticationHeaderValue? Authorization => _authorization.Value;
 
     /// <summary>The id of the cluster that the user named; null for any.</summary>
@@ -64,8 +64,8 @@ internal sealed class Session : IDisposable
 
     public IReadOnlyList<Uri> Endpoints { get; }
 
-    /// <summary>Whether the user named the endpoints. If not, they are the default ones, and some of those are usually unused.</summary>
-    public bool EndpointsAreGiven { get; }
+    /// <summary>False for the default endpoints, some of which are usually unused.</summary>
+    public bool HasExplicitEndpoints { get; }
 
     /// <summary>Whether the endpoints come from a saved context.</summary>
     public bool IsContext { get; }
@@ -73,7 +73,7 @@ internal sealed class Session : IDisposable
     public RaftStoreClient Client => _client ??= new RaftStoreClient(new RaftStoreClientOptions
     {
         Endpoints = Endpoints,
-        EndpointsAreGuesses = !EndpointsAreGiven,
+        EndpointsAreGuesses = !HasExplicitEndpoints,
         ClusterId = ClusterId,
         Fence = Io.Environment(FenceVariable) is { Length: > 0 } fence
             ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'") : null,
@@ -109,6 +109,6 @@ internal sealed class Session : IDisposable
     /// <summary>Writes text or JSON to standard output. Escapes control characters in text.</summary>
     public void Print(string text) => Io.Output.Write(Encoding.UTF8.GetBytes(IsJson ? text : Escape.Terminal(text)));
 
-    /// <summary>Writes one line to standard error, escaped in the same way.</summary>
+    /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Io.Note(line);
 }

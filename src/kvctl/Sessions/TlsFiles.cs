@@ -6,31 +6,31 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>How to check a server's certificate, and which one to show it.</summary>
+/// <summary>Builds TLS client options from PEM files.</summary>
 internal static class TlsFiles
 {
     /// <summary>Reads PEM files.</summary>
     /// <param name="names">What the user calls the three files, for messages.</param>
-    /// <param name="authorities">Whose certificates to trust; null for those that the system trusts.</param>
-    /// <param name="certificate">What to show the server; null for nothing.</param>
+    /// <param name="caFile">The CAs to trust; null for the system's trust store.</param>
+    /// <param name="certificate">The client certificate; null for none.</param>
     /// <param name="key">The certificate's key.</param>
     /// <returns>Null if there are no files.</returns>
-    /// <exception cref="UsageException">A file is missing, or is not what it should be.</exception>
-    public static SslClientAuthenticationOptions? Read((string Authorities, string Certificate, string Key) names, string? authorities, string? certificate,
+    /// <exception cref="UsageException">A file is missing or invalid.</exception>
+    public static SslClientAuthenticationOptions? Read((string CaFile, string Certificate, string Key) names, string? caFile, string? certificate,
         string? key)
     {
-        if (authorities is null && certificate is null && key is null)
+        if (caFile is null && certificate is null && key is null)
         {
             return null;
         }
 
         SslClientAuthenticationOptions tls = new();
-        if (authorities is not null)
+        if (caFile is not null)
         {
-            X509Certificate2Collection trusted = Load(names.Authorities, authorities, () =>
+            X509Certificate2Collection trusted = Load(names.CaFile, caFile, () =>
             {
                 X509Certificate2Collection read = [];
-                read.ImportFromPemFile(authorities);
+                read.ImportFromPemFile(caFile);
                 return read.Count > 0 ? read : throw new CryptographicException("it holds no certificate");
             });
             tls.Trust(trusted);
@@ -38,7 +38,7 @@ internal static class TlsFiles
 
         if ((certificate is null) != (key is null))
         {
-            throw new UsageException($"{names.Certificate} and {names.Key} belong together: give both");
+            throw new UsageException($"{names.Certificate} and {names.Key} must be given together");
         }
 
         if (certificate is not null)
@@ -66,7 +66,7 @@ internal static class TlsFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            throw new UsageException($"{name} '{path}' cannot be read: {FileProblem.Of(path, e)}");
+            throw new UsageException($"{name} '{path}' cannot be read: {FileErrors.Of(path, e)}");
         }
         catch (CryptographicException e)
         {

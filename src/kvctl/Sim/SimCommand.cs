@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Sim;
 /// <summary><c>sim</c>: simulates whole clusters under faults, in virtual time.</summary>
 internal static class SimCommand
 {
-    /// <summary>More seeds than anybody will ever run, and the sum of two such numbers does not overflow.</summary>
+    /// <summary>The sum of two numbers below this does not overflow.</summary>
     private const ulong MaxSeed = long.MaxValue / 2;
 
     public static Command Create()
@@ -23,11 +23,11 @@ internal static class SimCommand
         };
         var seeds = new Option<string?>(
             "--seeds")
-        { Description = "Runs this many seeds on all cores and names those that broke a rule.", HelpName = "N" };
+        { Description = "Runs this many seeds on all cores and lists those that violated an invariant.", HelpName = "N" };
         var first = new Option<string?>("--first") { Description = "The first seed of --seeds. Default: 1", HelpName = "F" };
         var command = new Command("sim",
-            "Simulates a cluster with failing disks, networks and processes, and checks its promises after every step. Needs no running node and writes no "
-            + "file. Exits with 6 if a rule was broken, or if 1000 or more seeds missed a rare situation that they should cover.")
+            "Simulates a cluster with failing disks, networks and processes, and checks its invariants after every step. Needs no running node and writes no "
+            + "file. Exits with 6 if an invariant was violated, or if 1000 or more seeds missed a coverage point.")
         {
             seed, seeds, first,
         };

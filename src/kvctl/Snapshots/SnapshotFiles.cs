@@ -11,17 +11,17 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary>What a restore makes.</summary>
+/// <summary>The options of <c>snapshot restore</c>.</summary>
 /// <param name="Data">The data directory.</param>
 /// <param name="Name">The only member.</param>
-/// <param name="Peer">Where later members reach it.</param>
+/// <param name="Peer">The member's peer address.</param>
 /// <param name="Bump">How far to raise the revision; null for the default.</param>
 internal sealed record RestoreTarget(string Data, string Name, string Peer, long? Bump);
 
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
 {
-    public static int Inspect(Session session, string file) => WithFile(session, file, kept =>
+    public static int Inspect(Session session, string file) => WithFile(session, file, backup =>
     {
         if (EmbeddedSnapshot.IsWrapperDamaged(FileSystems.Default, file))
         {
@@ -29,23 +29,23 @@ internal static class SnapshotFiles
             return ExitCode.CheckFailed;
         }
 
-        session.Print(session.IsJson ? Json.Write(json => Write(json, file, kept)) + "\n" : Text(kept));
+        session.Print(session.IsJson ? Json.Write(json => Write(json, file, backup)) + "\n" : Text(backup));
         return ExitCode.Ok;
     });
 
     public static int Restore(Session session, string file, RestoreTarget target)
     {
         Check(target);
-        return WithFile(session, file, kept =>
+        return WithFile(session, file, backup =>
         {
             long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-            NewCluster plan = NewCluster.Create(target.Name, target.Peer, (kept.Metadata.LastIncluded.Index, kept.Facts.Revision), nowMs, target.Bump)
+            NewCluster plan = NewCluster.Create(target.Name, target.Peer, (backup.Metadata.LastIncluded.Index, backup.Facts.Revision), nowMs, target.Bump)
                 ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
             IFileSystem files = FileSystems.Default;
             try
             {
-                plan.Write(files, target.Data, BackupFile.Load(files, file), kept.Metadata.LastIncluded.Term);
-                session.Print(session.IsJson ? Json.Write(json => WriteRestored(json, plan, target, kept)) + "\n" : Restored(plan, target, kept));
+                plan.Write(files, target.Data, BackupFile.Load(files, file), backup.Metadata.LastIncluded.Term);
+                session.Print(session.IsJson ? Json.Write(json => WriteRestored(json, plan, target, backup)) + "\n" : Restored(plan, target, backup));
                 return ExitCode.Ok;
             }
             catch (DataDirectoryException refusal) when (refusal.Path != file)
@@ -56,26 +56,26 @@ internal static class SnapshotFiles
     }
 
     /// <summary>Writes the JSON members that describe a snapshot.</summary>
-    public static void Write(Utf8JsonWriter json, string file, BackupFile kept)
+    public static void Write(Utf8JsonWriter json, string file, BackupFile backup)
     {
         json.WriteString("file", file);
-        json.WriteString("clusterId", kept.Cluster.ToString());
-        json.WriteNumber("index", kept.Metadata.LastIncluded.Index);
-        json.WriteNumber("term", kept.Metadata.LastIncluded.Term);
-        json.WriteNumber("revision", kept.Facts.Revision);
-        json.WriteNumber("compactedRevision", kept.Facts.CompactedRevision);
-        json.WriteNumber("keys", kept.Facts.Keys);
-        json.WriteNumber("versions", kept.Facts.Versions);
-        json.WriteNumber("bytes", kept.Facts.StoredBytes);
-        json.WriteNumber("fileBytes", kept.Metadata.LengthBytes);
-        json.WriteString("stateHash", kept.Facts.StateHash);
+        json.WriteString("clusterId", backup.Cluster.ToString());
+        json.WriteNumber("index", backup.Metadata.LastIncluded.Index);
+        json.WriteNumber("term", backup.Metadata.LastIncluded.Term);
+        json.WriteNumber("revision", backup.Facts.Revision);
+        json.WriteNumber("compactedRevision", backup.Facts.CompactedRevision);
+        json.WriteNumber("keys", backup.Facts.Keys);
+        json.WriteNumber("versions", backup.Facts.Versions);
+        json.WriteNumber("bytes", backup.Facts.StoredBytes);
+        json.WriteNumber("fileBytes", backup.Metadata.LengthBytes);
+        json.WriteString("stateHash", backup.Facts.StateHash);
         json.WriteStartArray("members");
-        foreach (Member member in kept.Metadata.Configuration.Members)
+        foreach (Member member in backup.Metadata.Configuration.Members)
         {
             json.WriteStartObject();
             json.WriteString("id", member.Id.ToString());
             json.WriteString("name", member.Name);
-            json.WriteString("role", kept.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter");
+            json.WriteString("role", backup.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter");
             json.WriteString("peer", member.PeerAddress);
             json.WriteEndObject();
         }
@@ -98,13 +98,13 @@ internal static class SnapshotFiles
         }
         catch (DataDirectoryException damaged)
         {
-            string place = damaged.OffsetBytes < 0 ? "" : string.Create(CultureInfo.InvariantCulture, $", offset {damaged.OffsetBytes}");
-            session.Note($"{file}{place}: {damaged.Finding}");
+            string offset = damaged.OffsetBytes < 0 ? "" : string.Create(CultureInfo.InvariantCulture, $", offset {damaged.OffsetBytes}");
+            session.Note($"{file}{offset}: {damaged.Finding}");
             return ExitCode.CheckFailed;
         }
         catch (StorageIoException failure) when (failure.Path == file && (failure.Operation == "open" || Directory.Exists(file)))
         {
-            throw new UsageException($"'{file}' cannot be read: {FileProblem.Of(file, failure)}");
+            throw new UsageException($"'{file}' cannot be read: {FileErrors.Of(file, failure)}");
         }
         catch (StorageIoException failure)
         {
@@ -133,46 +133,46 @@ internal static class SnapshotFiles
         }
     }
 
-    private static string Text(BackupFile kept)
+    private static string Text(BackupFile backup)
     {
         var text = new StringBuilder();
         text.Append(string.Create(CultureInfo.InvariantCulture, $"""
-            cluster             {kept.Cluster}
-            last entry          {kept.Metadata.LastIncluded.Index} of term {kept.Metadata.LastIncluded.Term}
-            revision            {kept.Facts.Revision}
-            compacted revision  {kept.Facts.CompactedRevision}
-            keys                {kept.Facts.Keys}
-            versions            {kept.Facts.Versions}
-            bytes               {kept.Facts.StoredBytes} of keys and values, {kept.Metadata.LengthBytes} of file
-            state hash          {kept.Facts.StateHash}
+            cluster             {backup.Cluster}
+            last entry          {backup.Metadata.LastIncluded.Index} of term {backup.Metadata.LastIncluded.Term}
+            revision            {backup.Facts.Revision}
+            compacted revision  {backup.Facts.CompactedRevision}
+            keys                {backup.Facts.Keys}
+            versions            {backup.Facts.Versions}
+            bytes               {backup.Facts.StoredBytes} of keys and values, {backup.Metadata.LengthBytes} of file
+            state hash          {backup.Facts.StateHash}
 
             """));
-        foreach (Member member in kept.Metadata.Configuration.Members)
+        foreach (Member member in backup.Metadata.Configuration.Members)
         {
             text.Append(string.Create(CultureInfo.InvariantCulture,
                 $"member              {member.Name} (id {member.Id}) at "
-                + $"{member.PeerAddress}{(kept.Metadata.Configuration.IsLearner(member.Id) ? ", learner" : "")}\n"));
+                + $"{member.PeerAddress}{(backup.Metadata.Configuration.IsLearner(member.Id) ? ", learner" : "")}\n"));
         }
 
         return text.Append("every checksum matches\n").ToString();
     }
 
-    private static string Restored(NewCluster plan, RestoreTarget target, BackupFile kept) => string.Create(CultureInfo.InvariantCulture, $"""
-        restored revision {kept.Facts.Revision} of cluster {kept.Cluster}: {Words.Count(kept.Facts.Keys, "key")}
+    private static string Restored(NewCluster plan, RestoreTarget target, BackupFile backup) => string.Create(CultureInfo.InvariantCulture, $"""
+        restored revision {backup.Facts.Revision} of cluster {backup.Cluster}: {Words.Count(backup.Facts.Keys, "key")}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
         all earlier revisions are compacted
         start it:  {plan.StartCommand(target.Data)}
 
         """);
 
-    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, BackupFile kept)
+    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, BackupFile backup)
     {
         json.WriteString("clusterId", plan.Cluster.ToString());
         json.WriteString("name", plan.Name);
         json.WriteString("data", target.Data);
         json.WriteNumber("revision", plan.Revision);
-        json.WriteString("fromClusterId", kept.Cluster.ToString());
-        json.WriteNumber("fromRevision", kept.Facts.Revision);
-        json.WriteNumber("keys", kept.Facts.Keys);
+        json.WriteString("fromClusterId", backup.Cluster.ToString());
+        json.WriteNumber("fromRevision", backup.Facts.Revision);
+        json.WriteNumber("keys", backup.Facts.Keys);
     }
 }

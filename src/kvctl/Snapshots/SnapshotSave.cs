@@ -7,7 +7,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary><c>snapshot save</c>: receives, verifies, syncs, and only then gives the file its name.</summary>
+/// <summary><c>snapshot save</c>: downloads to a temporary file, verifies and syncs it, then renames it.</summary>
 internal static class SnapshotSave
 {
     public static async Task<int> RunAsync(Session session, string file, CancellationToken cancellationToken)
@@ -23,8 +23,8 @@ internal static class SnapshotSave
             await using FileStream target = new(temporary, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
             SnapshotResult received = await session.Client.SnapshotAsync(target, session.Consistency, new Progress(session, written), cancellationToken);
             await target.FlushAsync(cancellationToken);
-            BackupFile kept = Publish(files, written, temporary, path, received);
-            Print(session, file, kept);
+            BackupFile backup = Publish(files, written, temporary, path, received);
+            Print(session, file, backup);
             return ExitCode.Ok;
         }
         catch (DataDirectoryException damaged)
@@ -44,7 +44,7 @@ internal static class SnapshotSave
         }
     }
 
-    /// <summary>The file to replace. A symbolic link stays, and the file that it leads to is replaced.</summary>
+    /// <summary>The file to replace. A symbolic link stays, and its target is replaced.</summary>
     private static string Find(string file)
     {
         if (file == "-")
@@ -68,7 +68,7 @@ internal static class SnapshotSave
         }
         catch (StorageIoException failure)
         {
-            throw new UsageException($"'{file}' cannot be written: {FileProblem.Of(file, failure)}");
+            throw new UsageException($"'{file}' cannot be written: {FileErrors.Of(file, failure)}");
         }
     }
 
@@ -81,37 +81,37 @@ internal static class SnapshotSave
         }
         catch (StorageIoException failure)
         {
-            throw new UsageException($"'{file}' cannot be written: {FileProblem.Of(file, failure)}");
+            throw new UsageException($"'{file}' cannot be written: {FileErrors.Of(file, failure)}");
         }
     }
 
     private static BackupFile Publish(IFileSystem files, IFile written, string temporary, string path, SnapshotResult received)
     {
-        BackupFile kept = BackupFile.Check(files, temporary);
-        if (kept.Facts.Revision != received.Revision)
+        BackupFile backup = BackupFile.Check(files, temporary);
+        if (backup.Facts.Revision != received.Revision)
         {
             throw new DataDirectoryException(temporary, -1,
-                string.Create(CultureInfo.InvariantCulture, $"it holds revision {kept.Facts.Revision}, but the node announced {received.Revision}"));
+                string.Create(CultureInfo.InvariantCulture, $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}"));
         }
 
         written.DataSync();
         files.Rename(temporary, path);
         files.SyncDirectory(Path.GetDirectoryName(path)!);
-        return kept;
+        return backup;
     }
 
-    private static void Print(Session session, string file, BackupFile kept) => session.Print(session.IsJson
-        ? Json.Write(json => SnapshotFiles.Write(json, file, kept)) + "\n"
+    private static void Print(Session session, string file, BackupFile backup) => session.Print(session.IsJson
+        ? Json.Write(json => SnapshotFiles.Write(json, file, backup)) + "\n"
         : string.Create(CultureInfo.InvariantCulture,
-            $"saved revision {kept.Facts.Revision} to {file}: {Words.Count(kept.Facts.Keys, "key")}, {kept.Metadata.LengthBytes} bytes, verified\n"));
+            $"saved revision {backup.Facts.Revision} to {file}: {Words.Count(backup.Facts.Keys, "key")}, {backup.Metadata.LengthBytes} bytes, verified\n"));
 
-    /// <summary>Reports the progress to people, and syncs the file as it grows. One large sync at the end would hold up a node on the same disk.</summary>
+    /// <summary>Prints progress, and syncs the file as it grows. One large sync at the end would hold up a node on the same disk.</summary>
     private sealed class Progress(Session session, IFile written) : IProgress<long>
     {
         private const int PeriodMs = 1000;
         private const int MaxUnsyncedBytes = 2 << 20;
 
-        private long _shownUntil = Environment.TickCount64 + PeriodMs;
+        private long _nextProgressMs = Environment.TickCount64 + PeriodMs;
         private long _syncedBytes;
 
         public void Report(long value)
@@ -122,10 +122,10 @@ internal static class SnapshotSave
                 _syncedBytes = value;
             }
 
-            if (!session.IsJson && Environment.TickCount64 >= _shownUntil)
+            if (!session.IsJson && Environment.TickCount64 >= _nextProgressMs)
             {
                 session.Note(string.Create(CultureInfo.InvariantCulture, $"received {value >> 20} MiB so far"));
-                _shownUntil = Environment.TickCount64 + PeriodMs;
+                _nextProgressMs = Environment.TickCount64 + PeriodMs;
             }
         }
     }

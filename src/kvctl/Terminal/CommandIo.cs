@@ -1,9 +1,11 @@
+using System.Text;
+
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>The input and output of a command. Tests use memory.</summary>
+/// <summary>The standard streams and the environment of a command. Tests replace them.</summary>
 internal sealed class CommandIo
 {
-    private const int WidthUsual = 80;
+    private const int DefaultWidth = 80;
 
     /// <summary>The standard input, as bytes.</summary>
     public required Stream Input { get; init; }
@@ -17,13 +19,13 @@ internal sealed class CommandIo
     /// <summary>Whether the output goes to a terminal.</summary>
     public bool IsOutputTerminal { get; init; }
 
-    /// <summary>How many characters fit on a line of the terminal.</summary>
-    public Func<int> TerminalWidth { get; init; } = () => WidthUsual;
+    /// <summary>The width of standard output's terminal, in columns.</summary>
+    public Func<int> TerminalWidth { get; init; } = () => DefaultWidth;
 
-    /// <summary>How many characters fit on a line of the terminal that shows the messages; null if they go elsewhere.</summary>
+    /// <summary>The width of standard error's terminal; null if it is redirected.</summary>
     public Func<int?> ErrorWidth { get; init; } = () => null;
 
-    /// <summary>Reads a line that the terminal does not show; null without a terminal.</summary>
+    /// <summary>Reads a line without echo; null without a terminal.</summary>
     public Func<string>? ReadSecret { get; init; }
 
     /// <summary>Reads an environment variable.</summary>
@@ -32,7 +34,7 @@ internal sealed class CommandIo
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Say("kvctl: " + Escape.Terminal(line));
 
-    /// <summary>Writes a message to standard error. A terminal would break its lines within words, so they are broken between words here.</summary>
+    /// <summary>Writes a message to standard error as it is. On a terminal, it is wrapped between words.</summary>
     public void Say(string text) => Error.WriteLine(ErrorWidth() is { } width ? Words.Wrap(text, width) : text);
 
     public static CommandIo OfProcess() => new()
@@ -41,9 +43,32 @@ internal sealed class CommandIo
         Output = StandardOutput.Open(),
         Error = Console.Error,
         IsOutputTerminal = !Console.IsOutputRedirected,
-        TerminalWidth = () => TerminalSize.Width(file: 1) ?? WidthUsual,
+        TerminalWidth = () => TerminalSize.Width(file: 1) ?? DefaultWidth,
         ErrorWidth = () => TerminalSize.Width(file: 2),
         ReadSecret = Console.IsInputRedirected ? null : SecretInput.ReadLine,
         Environment = System.Environment.GetEnvironmentVariable,
     };
+}
+
+/// <summary>Reads a password from the terminal, without echo.</summary>
+internal static class SecretInput
+{
+    /// <summary>Reads until Enter. Backspace removes a character.</summary>
+    public static string ReadLine()
+    {
+        StringBuilder typed = new();
+        while (Console.ReadKey(intercept: true) is { Key: not ConsoleKey.Enter } key)
+        {
+            if (key.Key == ConsoleKey.Backspace)
+            {
+                typed.Length = Math.Max(0, typed.Length - 1);
+            }
+            else if (!char.IsControl(key.KeyChar))
+            {
+                typed.Append(key.KeyChar);
+            }
+        }
+
+        return typed.ToString();
+    }
 }

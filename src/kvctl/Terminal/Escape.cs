@@ -63,7 +63,7 @@ internal static class Escape
                 text.Append("\\\\");
                 break;
             default:
-                if (Acts(rune))
+                if (IsUnsafe(rune))
                 {
                     text.Append(CultureInfo.InvariantCulture, $"\\u{{{rune.Value:x}}}");
                 }
@@ -77,7 +77,7 @@ internal static class Escape
     }
 
     /// <summary>Control characters (C0, DEL, C1), and the marks that reorder the text around them.</summary>
-    private static bool Acts(Rune rune) =>
+    private static bool IsUnsafe(Rune rune) =>
         rune.Value < 0x20 || rune.Value is (>= 0x7F and <= 0x9F) or (>= 0x202A and <= 0x202E) or (>= 0x2066 and <= 0x2069)
             or 0x200E or 0x200F or 0x2028 or 0x2029;
 }

@@ -24,6 +24,6 @@ internal static class ExitCode
     /// <summary>A check found an error.</summary>
     public const int CheckFailed = 6;
 
-    /// <summary>The caller is not logged in, or not permitted. Nothing was changed.</summary>
+    /// <summary>The caller is not authenticated, or lacks a permission. Nothing was changed.</summary>
     public const int Denied = 7;
 }

@@ -1,16 +1,14 @@
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Reads what a user wants to send from a file or from standard input, byte for byte.</summary>
+/// <summary>Reads a value or a transaction from a file or from standard input, byte for byte.</summary>
 internal static class InputFile
 {
     /// <summary>The longest value that any server can be configured to accept.</summary>
     private const int MaxBytes = 16 * 1024 * 1024;
 
     /// <summary>Reads a whole file.</summary>
-    /// <param name="what">What holds it, such as <c>the value</c>.</param>
+    /// <param name="what">The content's name in errors, such as <c>the value</c>.</param>
     /// <param name="option">The option or argument that names the file.</param>
-    /// <param name="path">The file.</param>
-    /// <param name="cancellationToken">Ends the reading.</param>
     /// <exception cref="UsageException">It cannot be read, or is too long.</exception>
     public static async Task<byte[]> ReadAsync(string what, string option, string path, CancellationToken cancellationToken)
     {
@@ -21,7 +19,7 @@ internal static class InputFile
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            throw new UsageException($"{option} '{path}' cannot be read: {FileProblem.Of(path, e)}");
+            throw new UsageException($"{option} '{path}' cannot be read: {FileErrors.Of(path, e)}");
         }
     }
 

@@ -1,6 +1,6 @@
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>The standard input. Unlike that of the runtime, reading from it can be cancelled while nobody types.</summary>
+/// <summary>Standard input with cancellable reads, which the console's stream lacks.</summary>
 internal sealed class InterruptibleInput(Stream input) : Stream
 {
     public override bool CanRead => true;
@@ -20,7 +20,7 @@ internal sealed class InterruptibleInput(Stream input) : Stream
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        // A read that is given up may still fill its buffer, so it has one of its own.
+        // A cancelled read may still complete later, so it must not use the caller's buffer.
         byte[] own = new byte[buffer.Length];
         int count = await Task.Run(() => input.Read(own), CancellationToken.None).WaitAsync(cancellationToken);
         own.AsMemory(0, count).CopyTo(buffer);

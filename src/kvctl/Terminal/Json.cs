@@ -28,7 +28,7 @@ internal static class Json
         return Encoding.UTF8.GetString(buffer.WrittenSpan);
     }
 
-    /// <summary>A writer for answers that are too long for memory.</summary>
+    /// <summary>A streaming writer, for output that may not fit in memory.</summary>
     public static Utf8JsonWriter To(Stream stream) => new(stream, Options);
 
     /// <summary>The fields of an item, as in the API: plain strings if key and value are UTF-8, else base64.</summary>

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>The process's standard output. Unlike the console's own stream, it reports when nobody reads it any more, as in
+/// <summary>The process's standard output. Unlike the console's stream, it reports a broken pipe, as in
 /// <c>kvctl watch … | head</c>.</summary>
 internal sealed partial class StandardOutput : Stream
 {
@@ -30,13 +30,13 @@ internal sealed partial class StandardOutput : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Opens it.</summary>
+    /// <summary>Opens standard output. Other systems than Linux get the console's stream, which ignores a broken pipe.</summary>
     public static Stream Open() => OperatingSystem.IsLinux() ? new StandardOutput() : Console.OpenStandardOutput();
 
     /// <inheritdoc/>
     public override void Flush()
     {
-        // Nothing is kept back.
+        // Writes are not buffered.
     }
 
     /// <inheritdoc/>
@@ -82,11 +82,11 @@ internal sealed partial class StandardOutput : Stream
 }
 
 /// <summary>The standard output cannot be written.</summary>
-/// <param name="error">The system's number for the reason.</param>
+/// <param name="error">The errno.</param>
 internal sealed class OutputException(int error) : Exception($"cannot write the output: {new Win32Exception(error).Message}")
 {
     private const int BrokenPipe = 32;
 
-    /// <summary>True if whoever read it has left, and needs no more.</summary>
-    public bool IsUnwanted => error == BrokenPipe;
+    /// <summary>True if the reader has closed the pipe. That is not a failure.</summary>
+    public bool IsBrokenPipe => error == BrokenPipe;
 }

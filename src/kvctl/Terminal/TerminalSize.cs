@@ -8,7 +8,7 @@ internal static partial class TerminalSize
     /// <summary>Linux's TIOCGWINSZ.</summary>
     private const nuint GetWindowSize = 0x5413;
 
-    /// <summary>How many characters fit on a line; null if the file is not a terminal, or its size is unknown.</summary>
+    /// <summary>The width in columns; null if the file is not a terminal, or its size is unknown.</summary>
     /// <param name="file">1 for the standard output, 2 for the standard error.</param>
     public static unsafe int? Width(int file)
     {

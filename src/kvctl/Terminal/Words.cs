@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Breaks text between its words, and counts things.</summary>
+/// <summary>Word wrapping and plurals.</summary>
 internal static class Words
 {
     /// <summary>"1 key", "2 keys".</summary>

@@ -25,7 +25,7 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
-    public async Task Status_MemberNotInEndpoints_IsAskedToo()
+    public async Task Status_MemberNotInEndpoints_IsQueriedToo()
     {
         using ScriptedServer two = Node("n2", "follower", "n1", applied: 98);
         using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null), ("n2", two.Endpoint)]);
@@ -61,12 +61,12 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, "status");
 
-        Assert.Equal((4, "kvctl: there is no leader: the cluster answers only stale reads (--consistency stale)"), (ran.Code, ran.Error.TrimEnd()));
+        Assert.Equal((4, "kvctl: there is no leader: the cluster serves only stale reads (--consistency stale)"), (ran.Code, ran.Error.TrimEnd()));
         Assert.Contains("no leader", ran.Text, StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task Status_Forming_SaysSo()
+    public async Task Status_Bootstrapping_SaysSo()
     {
         using var server = new ScriptedServer(request => request.Target == "/v1/status"
             ? Reply.Json(200, """{"name":"n1","phase":"forming","version":"0.1.0"}""")
@@ -102,7 +102,7 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
-    public async Task Status_NoNodeAnswers_ExitsWith4AndNamesThem()
+    public async Task Status_NoNodeResponds_ExitsWith4AndNamesThem()
     {
         Uri gone = ScriptedServer.RefusingEndpoint();
 
@@ -174,7 +174,7 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
-    public async Task MemberList_WithoutALeader_CallsNobodyUnreachable()
+    public async Task MemberList_WithoutALeader_ShowsHealthAsUnknown()
     {
         using ScriptedServer one = new(_ => Reply.Json(200, """
             {"clusterId":"000000000000000c","leader":null,"term":4,"commitIndex":1,"members":[{"id":"1","name":"n1","role":"voter","healthy":false}]}
@@ -184,7 +184,7 @@ public sealed class StatusCommandTests
 
         Assert.Contains("unknown", ran.Text, StringComparison.Ordinal);
         Assert.DoesNotContain("unreachable", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("no leader answers", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("no leader responds", ran.Error, StringComparison.Ordinal);
     }
 
     // Defect: the row of the dead member had the state of its replacement.

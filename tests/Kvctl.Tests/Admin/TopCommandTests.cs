@@ -38,7 +38,7 @@ public sealed class TopCommandTests
     [InlineData("--count", "0")]
     [InlineData("--interval", "5")]
     [InlineData("-o", "json")]
-    public async Task Top_WrongOption_IsUsage(string option, string value)
+    public async Task Top_InvalidOption_ExitsWith2(string option, string value)
     {
         using ScriptedServer node = Node(() => 5);
 
@@ -46,13 +46,13 @@ public sealed class TopCommandTests
     }
 
     [Fact]
-    public async Task Top_NobodyAnswers_SaysWhatToDo()
+    public async Task Top_NoNodeResponds_SaysWhatToDo()
     {
         Uri gone = ScriptedServer.RefusingEndpoint();
 
         Shell.Ran ran = await Shell.RunAsync([gone], "top");
 
-        Assert.Equal((4, $"kvctl: top: no node answered ({gone.Authority}). Is the cluster up, and are these its addresses (--endpoints)?"),
+        Assert.Equal((4, $"kvctl: top: no node responded ({gone.Authority}). Is the cluster up, and are these its addresses (--endpoints)?"),
             (ran.Code, ran.Error.TrimEnd()));
     }
 

@@ -2,7 +2,7 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Auth;
 
-/// <summary>Who kvctl says the user is.</summary>
+/// <summary>The credentials that kvctl sends.</summary>
 public sealed class AuthCommandTests : IDisposable
 {
     private readonly string _home = Directory.CreateTempSubdirectory("raftstore-auth-").FullName;
@@ -16,7 +16,7 @@ public sealed class AuthCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Login_CountsUntilLogout()
+    public async Task Login_Token_IsUsedUntilLogout()
     {
         Assert.Equal(0, (await RunAsync("login", "ada")).Code);
         Assert.Equal("Bearer rst_1", await ShownAsync());
@@ -25,9 +25,9 @@ public sealed class AuthCommandTests : IDisposable
         Assert.Null(await ShownAsync());
     }
 
-    // Defect: an earlier login counted more than a certificate on the command line.
+    // Defect: a saved login took precedence over a certificate on the command line.
     [Fact]
-    public async Task Certificate_CountsMoreThanALogin()
+    public async Task Certificate_AfterLogin_TakesPrecedence()
     {
         Shell.Ran made = await RunAsync("tls", "client", _home, "web");
         Assert.True(made.Code == 0, made.Error);
@@ -43,7 +43,7 @@ public sealed class AuthCommandTests : IDisposable
     public async Task RoleSet_StarThatIsNotAtTheEnd_IsRefused(string keys, int code) =>
         Assert.Equal(code, (await RunAsync("role", "set", "app", "--read", keys)).Code);
 
-    /// <summary>The header in which a read says who it is from.</summary>
+    /// <summary>The <c>Authorization</c> header of a read.</summary>
     private async Task<string?> ShownAsync(params string[] options)
     {
         Assert.Equal(0, (await RunAsync(["get", "k", .. options])).Code);

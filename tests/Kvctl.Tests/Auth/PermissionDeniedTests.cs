@@ -2,7 +2,7 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Auth;
 
-/// <summary>Commands that send many requests, and go on when one fails, still tell a refusal from an outage.</summary>
+/// <summary>Commands that send many requests, and continue when one fails, still tell a refusal from an outage.</summary>
 public sealed class PermissionDeniedTests
 {
     [Theory]

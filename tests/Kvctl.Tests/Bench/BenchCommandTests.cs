@@ -14,7 +14,7 @@ public sealed class BenchCommandTests
     [Theory]
     [InlineData(2)]
     [InlineData(8)]
-    public async Task Bench_Put_CountsEveryAnswerAndWritesAKeyOnce(int clients)
+    public async Task Bench_Put_CountsEveryResponseAndWritesAKeyOnce(int clients)
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
 
@@ -187,7 +187,7 @@ public sealed class BenchCommandTests
     }
 
     [Fact]
-    public async Task Bench_NoNodeAnswers_ExitsWith4()
+    public async Task Bench_NoNodeResponds_ExitsWith4()
     {
         Shell.Ran ran = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "bench", "put");
 

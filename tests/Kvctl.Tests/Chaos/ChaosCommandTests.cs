@@ -56,7 +56,7 @@ public sealed class ChaosCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task DelayStallAndSkew_AnyNode_AskThatNode()
+    public async Task DelayStallAndSkew_AnyNode_AreSentToThatNode()
     {
         Assert.Equal((0, "messages from n2 are delayed by 200 ms\n"), await RunAsync("delay", "200ms", "2") is var delay ? (delay.Code, delay.Text) : default);
         Assert.Equal("""{"to":["n1","n3"],"from":[],"drop":false,"delayMs":200}""", Asked(2));
@@ -68,7 +68,7 @@ public sealed class ChaosCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Stall_NodeThatDoesNotAnswer_SaysSo()
+    public async Task Stall_UnreachableNode_SaysSo()
     {
         _nodes[0].Dispose();
 

@@ -57,7 +57,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_FaultInjectionOff_ExitsWith2BeforeSendingAnything()
     {
-        using LyingStore store = new(_ => false);
+        using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--chaos", "partition", "--report", _report);
 
         Assert.Equal(2, ran.Code);
@@ -68,7 +68,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_NoRequestedFaultHappens_ExitsWith4()
     {
-        using LyingStore store = new(_ => false);
+        using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync(
             [store.Endpoint], "check", "--duration", "1s", "--rate", "100", "--chaos", "kill", "--cluster-script", "/usr/bin/false", "--report", _report);
 
@@ -76,11 +76,11 @@ public sealed class CheckCommandTests : IDisposable
         Assert.Contains("none of the requested faults happened", ran.Text, StringComparison.Ordinal);
     }
 
-    // Defect: it stopped sending without a word, and reported the rest of the run as a time without a write.
+    // Defect: it stopped sending silently, and reported the rest of the run as a time without a write.
     [Fact]
     public async Task Check_MaxOperationsReached_EndsAndSaysSo()
     {
-        using LyingStore store = new(_ => false);
+        using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "200", "--report", _report)
             .WaitAsync(TimeSpan.FromMinutes(5));
 
@@ -91,7 +91,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_CorrectStore_ExitsWith0AndDeletesItsKeys()
     {
-        using LyingStore store = new(_ => false);
+        using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "2s", "--clients", "4", "--rate", "500", "--seed", "3", "--report",
             _report, "-o", "json");
 
@@ -101,14 +101,14 @@ public sealed class CheckCommandTests : IDisposable
         Assert.True(json.GetProperty("answered").GetInt32() > 50, ran.Text);
         Assert.Equal("aa", json.GetProperty("stateHash").GetProperty("n1").GetString());
         Assert.Contains("linearizable, and all nodes have the same state", await File.ReadAllTextAsync(_report), StringComparison.Ordinal);
-        Assert.Contains("answered, ", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("succeeded, ", ran.Error, StringComparison.Ordinal);
         Assert.Equal(0, store.Keys);
     }
 
     [Fact]
     public async Task Check_WatchMissesWrites_ExitsWith6()
     {
-        using LyingStore store = new(_ => false) { WatchesMissChanges = true };
+        using FaultyStore store = new(_ => false) { WatchesMissChanges = true };
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "500", "--report", _report);
 
         Assert.Equal(6, ran.Code);
@@ -119,14 +119,14 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_VoterWithoutAddress_LeavesStatesNotCompared()
     {
-        using LyingStore store = new(_ => false, """{"id":"2","name":"n2","role":"voter"}""");
+        using FaultyStore store = new(_ => false, """{"id":"2","name":"n2","role":"voter"}""");
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--clients", "4", "--rate", "300", "--report", _report, "-o",
             "json");
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
         Assert.Equal("states-unknown", json.GetProperty("verdict").GetString());
-        Assert.Contains(json.GetProperty("troubles").EnumerateArray(), trouble => trouble.GetString()!.StartsWith("n2 is left out", StringComparison.Ordinal));
+        Assert.Contains(json.GetProperty("troubles").EnumerateArray(), problem => problem.GetString()!.StartsWith("n2 is left out", StringComparison.Ordinal));
         string page = await File.ReadAllTextAsync(_report);
         Assert.Contains("n2 is left out", page, StringComparison.Ordinal);
         Assert.DoesNotContain("have the same state", page, StringComparison.Ordinal);
@@ -135,7 +135,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_LearnerWithoutAddress_IsNamed()
     {
-        using LyingStore store = new(_ => false, """{"id":"2","name":"n2","role":"learner"}""");
+        using FaultyStore store = new(_ => false, """{"id":"2","name":"n2","role":"learner"}""");
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--clients", "4", "--rate", "300", "--report", _report);
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
@@ -150,7 +150,7 @@ public sealed class CheckCommandTests : IDisposable
         using ScriptedServer learner = new(request => request.Target.StartsWith("/v1/status", StringComparison.Ordinal)
             ? Reply.Json(200, """{"name":"n2","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"bb"}}""")
             : request.Method == "GET" ? Reply.Json(404, "{}", "RaftStore-Revision: 0") : Reply.Problem(503, "no-leader", "not-applied"));
-        using LyingStore store = new(_ => false,
+        using FaultyStore store = new(_ => false,
             $$"""{"id":"2","name":"n2","role":"learner","client":"{{learner.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--clients", "4", "--rate", "300", "--report", _report, "-o",
             "json");
@@ -176,7 +176,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_Interrupted_ChecksWhatItRecorded()
     {
-        using LyingStore store = new(_ => false);
+        using FaultyStore store = new(_ => false);
         using CancellationTokenSource interrupt = new();
         Task<Shell.Ran> running = Shell.RunAsync([store.Endpoint], interrupt.Token, "check", "--duration", "10m", "--clients", "4", "--rate", "500",
             "--report", _report);
@@ -194,7 +194,7 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_InterruptedWhileWaitingForANode_StillReports()
     {
         using ScriptedServer deaf = new(_ => Reply.Problem(503, "no-leader", "not-applied"));
-        using LyingStore store = new(_ => false, $$"""{"id":"2","name":"n2","role":"voter","client":"{{deaf.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
+        using FaultyStore store = new(_ => false, $$"""{"id":"2","name":"n2","role":"voter","client":"{{deaf.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
         Shell.Ran ran = await Shell.RunUntilAsync([store.Endpoint], "waiting for n2", "check", "--duration", "1s", "--clients", "4", "--rate", "300",
             "--report", _report);
 
@@ -211,7 +211,7 @@ public sealed class CheckCommandTests : IDisposable
     {
         string script = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}.sh");
         await File.WriteAllTextAsync(script, "echo \"there is no cluster here ($1)\" >&2; exit 2");
-        using LyingStore store = new(_ => false);
+        using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "10m", "--rate", "100", "--chaos", "kill", "--cluster-script",
             script, "--report", _report);
         File.Delete(script);
@@ -224,7 +224,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_KeepKeys_LeavesThem()
     {
-        using LyingStore store = new(_ => false);
+        using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--rate", "300", "--keep-keys", "--report", _report);
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
@@ -234,7 +234,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_StaleReads_ExitWith6AndShowTheViolation()
     {
-        using LyingStore store = new(read => read % 40 == 0);
+        using FaultyStore store = new(read => read % 40 == 0);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "2s", "--clients", "4", "--rate", "500", "--seed", "3", "--report",
             _report);
 

@@ -29,7 +29,7 @@ public sealed class CheckReportTests
         Assert.Contains("linearizable, and all nodes have the same state", page, StringComparison.Ordinal);
         Assert.Contains("pause &lt;n1&gt;, 2.0 s to 4.0 s", page, StringComparison.Ordinal);
         Assert.Contains("kvctl check --report &lt;x&gt;", page, StringComparison.Ordinal);
-        Assert.Contains("1 without an answer</title>", page, StringComparison.Ordinal);
+        Assert.Contains("1 without a response</title>", page, StringComparison.Ordinal);
         Assert.Contains("longest time without a write: 9000 ms", page, StringComparison.Ordinal);
         Assert.DoesNotContain("<n1>", page, StringComparison.Ordinal);
         Assert.DoesNotContain("<script", page, StringComparison.OrdinalIgnoreCase);
@@ -51,12 +51,12 @@ public sealed class CheckReportTests
     }
 
     [Fact]
-    public void Page_RequestsWithoutAnswer_ExplainsWhyThatIsAllowed()
+    public void Page_FailedRequests_ExplainsWhyThatIsAllowed()
     {
         Operation read = Put("a", 2) with { Kind = OperationKind.Get, Outcome = OperationOutcome.NotApplied };
 
-        Assert.Contains("Not every request was answered", CheckReport.ToPage(Summary([Put("a", 1), read], 10)), StringComparison.Ordinal);
-        Assert.DoesNotContain("Not every request was answered", CheckReport.ToPage(Summary([Put("a", 1)], 10)), StringComparison.Ordinal);
+        Assert.Contains("Not every request succeeded", CheckReport.ToPage(Summary([Put("a", 1), read], 10)), StringComparison.Ordinal);
+        Assert.DoesNotContain("Not every request succeeded", CheckReport.ToPage(Summary([Put("a", 1)], 10)), StringComparison.Ordinal);
         Assert.Contains("Linearizable means", CheckReport.ToPage(Summary([Put("a", 1)], 10)), StringComparison.Ordinal);
     }
 
@@ -85,14 +85,14 @@ public sealed class CheckReportTests
     {
         CheckSummary good = Summary([Put("a", 1)], 2);
         CheckSummary differ = good with { States = new StateComparison(false, 7, new Dictionary<string, string> { ["n1"] = "aa", ["n2"] = "bb" }, null) };
-        Assert.Equal(("states-differ", false), (differ.Verdict, differ.IsGood));
+        Assert.Equal(("states-differ", false), (differ.Verdict, differ.IsSuccess));
         Assert.Contains("the nodes have different states", CheckReport.ToText(differ), StringComparison.Ordinal);
         Assert.Contains("<code>bb</code>", CheckReport.ToPage(differ), StringComparison.Ordinal);
-        CheckSummary unknown = good with { States = new StateComparison(null, 0, new Dictionary<string, string>(), "n2 does not answer") };
-        Assert.Equal(("states-unknown", false), (unknown.Verdict, unknown.IsGood));
-        Assert.Contains("n2 does not answer", CheckReport.ToText(unknown), StringComparison.Ordinal);
+        CheckSummary unknown = good with { States = new StateComparison(null, 0, new Dictionary<string, string>(), "n2 does not respond") };
+        Assert.Equal(("states-unknown", false), (unknown.Verdict, unknown.IsSuccess));
+        Assert.Contains("n2 does not respond", CheckReport.ToText(unknown), StringComparison.Ordinal);
         CheckSummary undecided = good with { Result = good.Result with { Verdict = Verdict.GaveUp, KeysGivenUp = ["k"] } };
-        Assert.Equal(("undecided", false), (undecided.Verdict, undecided.IsGood));
+        Assert.Equal(("undecided", false), (undecided.Verdict, undecided.IsSuccess));
         Assert.Contains("took too long for k", CheckReport.ToPage(undecided), StringComparison.Ordinal);
     }
 
@@ -101,7 +101,7 @@ public sealed class CheckReportTests
     {
         CheckSummary calm = Summary([Put("a", 1)], 2) with { Faults = [] };
 
-        Assert.Equal(("linearizable", true), (calm.Verdict, calm.IsGood));
+        Assert.Equal(("linearizable", true), (calm.Verdict, calm.IsSuccess));
         Assert.StartsWith("linearizable, and all nodes have the same state; but none of the requested faults happened\n", CheckReport.ToText(calm),
             StringComparison.Ordinal);
         Assert.Contains("same state; but none of the requested faults happened</span></h1>", CheckReport.ToPage(calm), StringComparison.Ordinal);
@@ -150,11 +150,11 @@ public sealed class CheckReportTests
         Nodes = [new CheckNode("<n1>", new Uri("http://127.0.0.1:1"))],
         Version = "0",
         StartedUtc = DateTime.UnixEpoch,
-        DrivenUs = seconds * Second,
+        DurationUs = seconds * Second,
         History = history,
         Faults = [new FaultSpan(FaultKind.Pause, "<n1>", 2 * Second, 4 * Second)],
         Result = LinearizabilityChecker.Check(history),
         States = new StateComparison(true, 7, new Dictionary<string, string> { ["<n1>"] = "aa" }, null),
-        Troubles = [],
+        Problems = [],
     }.WithGap();
 }

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Tests.Check;
 
 public sealed class CoordinationCheckTests : IDisposable
 {
-    private static readonly string[] Breaches = ["lease 1 had only some of its keys", "session 2 did not apply each write once", "lock token 9 came back"];
+    private static readonly string[] RuleViolations = ["lease 1 had only some of its keys", "session 2 did not apply each write once", "lock token 9 came back"];
 
     private readonly string _report = Path.Combine(Path.GetTempPath(), $"raftstore-check-{Guid.NewGuid():n}.html");
     private readonly TaskCompletionSource _allLiesTold = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -23,7 +23,7 @@ public sealed class CoordinationCheckTests : IDisposable
 
         foreach (string report in new[] { ran.Text, await File.ReadAllTextAsync(_report) })
         {
-            Assert.All([.. Breaches, "a lease, a session or a lock broke a rule", "lock grants"],
+            Assert.All([.. RuleViolations, "a lease, a session or a lock broke a rule", "lock grants"],
                 (string words) => Assert.Contains(words, report, StringComparison.Ordinal));
         }
 
@@ -36,14 +36,14 @@ public sealed class CoordinationCheckTests : IDisposable
         JsonElement json = JsonElement.Parse((await RunAsync("-o", "json")).Text);
 
         Assert.Equal("coordination-wrong", json.GetProperty("verdict").GetString());
-        Assert.Equal(Breaches, json.GetProperty("violations").EnumerateArray().Select(one => one.GetProperty("text").GetString()!.Split(':')[0]).Distinct());
+        Assert.Equal(RuleViolations, json.GetProperty("violations").EnumerateArray().Select(one => one.GetProperty("text").GetString()!.Split(':')[0]).Distinct());
         Assert.Equal(1, json.GetProperty("coordination").GetProperty("lockGrants").GetInt32());
     }
 
-    /// <summary>Runs until the store has told each lie, however long that takes, and expects exit code 6.</summary>
+    /// <summary>Runs until the store has returned each wrong result, and expects exit code 6.</summary>
     private async Task<Shell.Ran> RunAsync(params string[] arguments)
     {
-        using LyingStore store = new(_ => false) { AnswerFirst = Answer };
+        using FaultyStore store = new(_ => false) { AnswerFirst = Answer };
         using CancellationTokenSource interrupt = new();
         Task<Shell.Ran> running = Shell.RunAsync([store.Endpoint], interrupt.Token,
             ["check", "--duration", "2m", "--request-timeout", "2m", "--clients", "1", "--rate", "500", "--seed", "1", "--report", _report, .. arguments]);
@@ -84,7 +84,7 @@ public sealed class CoordinationCheckTests : IDisposable
 
     private Reply Lie(string body)
     {
-        if (_lies.Add(body) && _lies.Count == Breaches.Length)
+        if (_lies.Add(body) && _lies.Count == RuleViolations.Length)
         {
             _allLiesTold.SetResult();
         }

@@ -29,8 +29,8 @@ public sealed class FaultDriverTests : IDisposable
         using FaultDriver driver = await RunAsync(FaultKind.Stall, [refusing.Endpoint], stop);
 
         Assert.Empty(driver.Spans);
-        Assert.Equal(2, driver.Troubles.Count());
-        Assert.All(driver.Troubles, trouble => Assert.StartsWith("stall n1 could not be done: ", trouble, StringComparison.Ordinal));
+        Assert.Equal(2, driver.Problems.Count());
+        Assert.All(driver.Problems, problem => Assert.StartsWith("stall n1 could not be done: ", problem, StringComparison.Ordinal));
     }
 
     [Fact]
@@ -42,7 +42,7 @@ public sealed class FaultDriverTests : IDisposable
         using FaultDriver driver = await RunAsync(FaultKind.Partition, [well.Endpoint, refusing.Endpoint], stop);
 
         Assert.EndsWith(" (only at n1)", Assert.Single(driver.Spans).What, StringComparison.Ordinal);
-        Assert.Contains(" could not be done but at n1: ", Assert.Single(driver.Troubles), StringComparison.Ordinal);
+        Assert.Contains(" could not be done but at n1: ", Assert.Single(driver.Problems), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -50,11 +50,11 @@ public sealed class FaultDriverTests : IDisposable
     {
         await File.WriteAllTextAsync(_script, """[[ $1 == resume ]] && exit 0; [[ -e $0.done ]] && { echo "out of order" >&2; exit 1; }; touch "$0.done" """);
         using CancellationTokenSource stop = new();
-        using FaultDriver driver = await RunAsync(FaultKind.Pause, [ScriptedServer.RefusingEndpoint()], stop, new WatchedWriter("out of order", stop));
+        using FaultDriver driver = await RunAsync(FaultKind.Pause, [ScriptedServer.RefusingEndpoint()], stop, new InterruptingWriter("out of order", stop));
 
         Assert.Null(driver.Refusal);
         Assert.Single(driver.Spans);
-        Assert.Contains("out of order", driver.Troubles.First(), StringComparison.Ordinal);
+        Assert.Contains("out of order", driver.Problems.First(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -66,9 +66,9 @@ public sealed class FaultDriverTests : IDisposable
         using FaultDriver driver = await RunAsync(FaultKind.Kill, [ScriptedServer.RefusingEndpoint()], stop, log);
 
         Assert.NotNull(driver.Refusal);
-        string trouble = Assert.Single(driver.Troubles, trouble => trouble.StartsWith("kill n1 could not be undone", StringComparison.Ordinal));
-        Assert.Contains("no start", trouble, StringComparison.Ordinal);
-        Assert.Contains(trouble, log.ToString(), StringComparison.Ordinal);
+        string problem = Assert.Single(driver.Problems, problem => problem.StartsWith("kill n1 could not be undone", StringComparison.Ordinal));
+        Assert.Contains("no start", problem, StringComparison.Ordinal);
+        Assert.Contains(problem, log.ToString(), StringComparison.Ordinal);
     }
 
     private static Reply StopAnd(CancellationTokenSource stop, Reply reply)

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Tests.Check;
 public sealed class LeaderLogTests
 {
     [Fact]
-    public void Learn_OldTermsAndAnswersWithoutALeader_AreIgnored()
+    public void Learn_OldTermsAndResponsesWithoutALeader_AreIgnored()
     {
         var log = new LeaderLog();
         log.Learn("n1", "4", 10);

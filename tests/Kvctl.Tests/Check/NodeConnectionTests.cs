@@ -4,7 +4,7 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Tests.Check;
 
-/// <summary>What an answer, or its absence, says about an operation.</summary>
+/// <summary>What a response, or its absence, says about an operation.</summary>
 public sealed class NodeConnectionTests
 {
     private static readonly Operation Get = new() { Client = 1, Kind = OperationKind.Get, Key = "check/k", InvokedAt = 0, Outcome = OperationOutcome.Ok };
@@ -23,7 +23,7 @@ public sealed class NodeConnectionTests
     }
 
     [Fact]
-    public async Task Write_EveryAnswer_IsRecorded()
+    public async Task Write_EveryResponse_IsRecorded()
     {
         Operation done = await RunAsync(Reply.Json(200, """{"revision":5,"version":1}"""), Put);
         Assert.Equal((OperationOutcome.Ok, true, 5L), (done.Outcome, done.Changed, done.Revision));

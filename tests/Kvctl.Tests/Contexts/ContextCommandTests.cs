@@ -71,7 +71,7 @@ public sealed class ContextCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Remove_TheOneInUse_LeavesNone()
+    public async Task Remove_CurrentContext_LeavesNoneCurrent()
     {
         await RunAsync("context", "add", "prod", "--endpoints", ScriptedServer.RefusingEndpoint().Authority);
 

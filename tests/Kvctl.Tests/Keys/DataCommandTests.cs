@@ -323,7 +323,7 @@ public sealed class DataCommandTests
     }
 
     [Fact]
-    public async Task Put_NobodyListens_ExitsWith4AndNamesTheAddresses()
+    public async Task Put_ConnectionRefused_ExitsWith4AndNamesTheAddresses()
     {
         Uri endpoint = ScriptedServer.RefusingEndpoint();
 

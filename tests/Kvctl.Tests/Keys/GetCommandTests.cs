@@ -2,7 +2,7 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Keys;
 
-/// <summary>What <c>get</c> says if no node can answer it.</summary>
+/// <summary>What <c>get</c> says if no node can respond it.</summary>
 public sealed class GetCommandTests
 {
     // Defect: it asked whether the cluster was up, although the nodes were only waiting for the revision.

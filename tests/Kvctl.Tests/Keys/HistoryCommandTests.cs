@@ -30,7 +30,7 @@ public sealed class HistoryCommandTests
     }
 
     [Fact]
-    public async Task History_Limit_AsksForNoMore()
+    public async Task History_Limit_StopsReading()
     {
         using ScriptedServer server = Past();
 
@@ -65,7 +65,7 @@ public sealed class HistoryCommandTests
     }
 
     [Fact]
-    public async Task History_NoNodeAnswers_ExitsWith4()
+    public async Task History_NoNodeResponds_ExitsWith4()
     {
         Shell.Ran ran = await Shell.RunAsync([new Uri("http://127.0.0.1:1")], "history", "k", "--timeout", "300ms");
 

@@ -24,7 +24,7 @@ public sealed class ListCommandTests
     }
 
     [Fact]
-    public async Task List_KeysOnly_AsksForNoValues()
+    public async Task List_KeysOnly_RequestsNoValues()
     {
         using ScriptedServer server = ThreeItems();
 

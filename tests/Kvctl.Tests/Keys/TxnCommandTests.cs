@@ -3,7 +3,7 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Keys;
 
-/// <summary><c>txn</c> sends a file as it is and prints the answer.</summary>
+/// <summary><c>txn</c> sends a file as it is and prints the response.</summary>
 public sealed class TxnCommandTests
 {
     private const string Transaction = """{"encoding":"utf8","success":[{"put":{"key":"k","value":"v"}}]}""";
@@ -12,15 +12,15 @@ public sealed class TxnCommandTests
     [Theory]
     [InlineData(true, 0)]
     [InlineData(false, 3)]
-    public async Task Txn_StandardInput_PrintsTheAnswerAndTellsWhichListRan(bool succeeds, int code)
+    public async Task Txn_StandardInput_PrintsTheResponseAndExitsByBranch(bool succeeds, int code)
     {
-        string answer = succeeds ? Answer : Answer.Replace("true", "false", StringComparison.Ordinal);
-        using var server = new ScriptedServer(_ => Reply.Json(200, answer));
+        string response = succeeds ? Answer : Answer.Replace("true", "false", StringComparison.Ordinal);
+        using var server = new ScriptedServer(_ => Reply.Json(200, response));
 
         Shell.Ran ran = await Shell.RunAsync(
             ["txn", "-", "--endpoints", server.Endpoint.ToString()], Encoding.UTF8.GetBytes(Transaction), isTerminal: false, _ => null);
 
-        Assert.Equal((code, answer + "\n", ""), (ran.Code, ran.Text, ran.Error));
+        Assert.Equal((code, response + "\n", ""), (ran.Code, ran.Text, ran.Error));
         Assert.Equal(("POST", "/v1/txn", Transaction), (server.Requests[^1].Method, server.Requests[^1].Target, server.Requests[^1].BodyText));
     }
 

@@ -10,7 +10,7 @@ public sealed class LockCommandTests
     [Theory]
     [InlineData("exit 7", 7)]
     [InlineData("test \"$RAFTSTORE_FENCE\" = my%20job=9", 0)]
-    public async Task Lock_WithCommand_ReturnsItsExitCodeAndGivesTheLockBack(string script, int code)
+    public async Task Lock_WithCommand_ReturnsItsExitCodeAndReleasesTheLock(string script, int code)
     {
         using var server = new ScriptedServer(request => Reply.Json(200, request.Target.StartsWith("/v1/locks", StringComparison.Ordinal)
             ? """{"name":"my job","token":9,"lease":"5"}""" : """{"id":"5","ttl":"10s","revision":10,"deleted":0}"""));
@@ -30,11 +30,11 @@ public sealed class LockCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
 
         Assert.Equal(1, ran.Code);
-        Assert.Contains("somebody else", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("another client", ran.Error, StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task Lock_CommandMissing_ExitsWith127AndGivesTheLockBack()
+    public async Task Lock_CommandMissing_ExitsWith127AndReleasesTheLock()
     {
         using var server = new ScriptedServer(
             _ => Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}"""));
@@ -48,7 +48,7 @@ public sealed class LockCommandTests
 
     // Defect: only the shell ended, and the job that it had started ran on beside the next holder's.
     [Fact]
-    public async Task Lock_Lost_EndsTheCommandsChildrenToo()
+    public async Task Lock_Lost_TerminatesChildProcesses()
     {
         ProcessStartInfo script = new("sh", ["-c", "sh -c 'echo begun; exec cat'; echo done"]) { RedirectStandardInput = true, RedirectStandardOutput = true };
         using Process shell = Process.Start(script)!;

@@ -20,7 +20,7 @@ public sealed class SnapshotCommandTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
-    public async Task Save_WholeAnswer_KeepsItVerified()
+    public async Task Save_CompleteResponse_IsVerifiedAndSaved()
     {
         byte[] snapshot = Snapshot();
         using var server = new ScriptedServer(_ => Reply.Binary(snapshot, "RaftStore-Revision: 3", "RaftStore-Node: n1"));
@@ -35,7 +35,7 @@ public sealed class SnapshotCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Save_NodeRefuses_AsksTheNext()
+    public async Task Save_NodeRefuses_TriesTheNext()
     {
         using var busy = new ScriptedServer(_ => Reply.Problem(503, "overloaded", outcome: null, "Retry-After: 1"));
         using var server = new ScriptedServer(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
@@ -78,7 +78,7 @@ public sealed class SnapshotCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Save_DamagedOrWrongAnswer_IsRefusedWith6()
+    public async Task Save_CorruptOrWrongResponse_ExitsWith6()
     {
         byte[] damaged = Snapshot();
         damaged[damaged.Length / 2] ^= 1;
@@ -95,7 +95,7 @@ public sealed class SnapshotCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Save_NoNodeAnswersOrDirectoryMissing_ExplainsIt()
+    public async Task Save_NoNodeRespondsOrDirectoryMissing_ExplainsIt()
     {
         Shell.Ran nobody = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "snapshot", "save", File);
         Shell.Ran nowhere = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "snapshot", "save", Path.Combine(_directory.FullName, "none", "x"));
@@ -119,7 +119,7 @@ public sealed class SnapshotCommandTests : IDisposable
 
     // Defect: the link was replaced, and the file behind it stayed old.
     [Fact]
-    public async Task Save_SymbolicLink_ReplacesTheFileBehindIt()
+    public async Task Save_SymbolicLink_ReplacesItsTarget()
     {
         using var server = new ScriptedServer(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
         string link = Path.Combine(_directory.FullName, "latest");

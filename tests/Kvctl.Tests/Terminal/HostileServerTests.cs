@@ -41,7 +41,7 @@ public sealed class HostileServerTests
     [MemberData(nameof(Lines))]
     public async Task Command_HostileServer_PrintsNoControlCharacters(string line)
     {
-        using var good = new ScriptedServer(Answer);
+        using var good = new ScriptedServer(Respond);
         using var bad = new ScriptedServer(
             _ => Reply.Json(503,
             $$$"""{"type":"urn:raftstore:error:{{{Bad}}}","title":"{{{Bad}}}","status":503,"detail":"{{{Bad}}}","leader":"{{{Bad}}}","outcome":"not-applied"}""", "RaftStore-Leader: x\u001b[2J"));
@@ -53,7 +53,7 @@ public sealed class HostileServerTests
                 Shell.Ran ran = await Shell.RunAsync(args, [], isTerminal, _ => null);
 
                 Assert.True((ran.Text + ran.Error).Length > 0 || ran.Code == 0, $"exit code {ran.Code} without a word");
-                Assert.DoesNotContain(ran.Text + ran.Error, Acts);
+                Assert.DoesNotContain(ran.Text + ran.Error, IsUnsafe);
             }
 
             // JSON is for programs and stays unchanged. It has no raw control characters.
@@ -65,16 +65,16 @@ public sealed class HostileServerTests
     [Fact]
     public async Task Get_HostileValue_IsEscaped()
     {
-        using var server = new ScriptedServer(Answer);
+        using var server = new ScriptedServer(Respond);
 
         Shell.Ran ran = await Shell.RunAsync(["get", "k", "--endpoints", server.Endpoint.ToString()], [], isTerminal: true, _ => null);
 
         Assert.Equal("x\\u{1b}[2J\\u{9b}2J\\u{7f}\\u{202e}y\n", ran.Text);
     }
 
-    private static bool Acts(char character) => (char.IsControl(character) && character is not ('\n' or '\t' or '\r')) || character is '\u202e';
+    private static bool IsUnsafe(char character) => (char.IsControl(character) && character is not ('\n' or '\t' or '\r')) || character is '\u202e';
 
-    private static Reply Answer(ScriptedRequest request)
+    private static Reply Respond(ScriptedRequest request)
     {
         string path = request.Target.Split('?')[0];
         return (request.Method, path) switch

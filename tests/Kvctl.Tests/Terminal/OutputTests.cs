@@ -10,7 +10,7 @@ public sealed class OutputTests
     [Theory]
     [InlineData(BrokenPipe, 0, "")]
     [InlineData(NoSpace, 4, "kvctl: cannot write the output: No space left on device")]
-    public async Task Help_OutputFails_EndsInALineAtMost(int error, int code, string said)
+    public async Task Help_OutputFails_PrintsAtMostOneLine(int error, int code, string said)
     {
         StringWriter errors = new();
         CommandIo io = new() { Input = Stream.Null, Output = new FailingOutput(error), Error = errors };

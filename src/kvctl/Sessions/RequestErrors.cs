@@ -4,10 +4,10 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Sessions;
 
 /// <summary>Reports a failed request: whether it changed anything, why it failed, what to do. Chooses the exit code.</summary>
-internal static class Failures
+internal static class RequestErrors
 {
-    /// <summary>Servers explain errors in the words of the HTTP API. This table gives the same in the words of kvctl.</summary>
-    private static readonly (string Api, string Kvctl)[] Words =
+    /// <summary>Servers name parameters of the HTTP API in their errors. This table translates them to kvctl's options.</summary>
+    private static readonly (string Api, string Kvctl)[] Translations =
     [
         ("?force=true", "--force"),
         ("?trust=true", "--trust-state"),
@@ -59,7 +59,7 @@ internal static class Failures
     {
         if (failure.Outcome == Outcome.Unknown)
         {
-            return $"outcome unknown: it may have been applied, so {HowToLook(command)} before you repeat it. ";
+            return $"outcome unknown: it may have been applied, so {HowToVerify(command)} before you repeat it. ";
         }
 
         bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
@@ -67,7 +67,7 @@ internal static class Failures
         return isWrite ? "not applied. " : "";
     }
 
-    private static string HowToLook(string command) => command switch
+    private static string HowToVerify(string command) => command switch
     {
         "transfer" => "check who leads (kvctl status)",
         "compact" => "check the compacted revision (kvctl status -o json)",
@@ -85,7 +85,7 @@ internal static class Failures
             return failure.Message.TrimEnd('.') + ".";
         }
 
-        foreach ((string api, string kvctl) in Words)
+        foreach ((string api, string kvctl) in Translations)
         {
             detail = detail.Replace(api, kvctl, StringComparison.Ordinal);
         }
@@ -98,8 +98,9 @@ internal static class Failures
         { Type: RaftStoreException.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
         { Type: RaftStoreException.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
-            failure.Message.Contains("NameMismatch", StringComparison.Ordinal) ? " Use a host that it names, or make a new one with tls init --hosts."
-            : failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Name the cluster's authority with --cacert." : "",
+            failure.Message.Contains("NameMismatch", StringComparison.Ordinal)
+                ? " Use a host name from the certificate, or issue a new one with tls init --hosts."
+            : failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Give the cluster's CA certificate with --cacert." : "",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } => " If the cluster uses TLS, use https://.",
         { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
         { Status: null, Outcome: Outcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",

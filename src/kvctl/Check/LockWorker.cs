@@ -5,11 +5,11 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Takes a lock and writes its token to the key of the same name, behind the fence. Gives the lock back or lets it expire. Like a holder that was
+/// <summary>Takes a lock and writes its token to the key of the same name, with fencing. Releases the lock or lets it expire. Like a holder that was
 /// paused, it keeps writing until the fence refuses.</summary>
-internal sealed class LockUser(CheckLoad load, int seed, string name) : CoordinationClient(load, seed)
+internal sealed class LockWorker(CheckLoad load, int seed, string name) : CoordinationWorker(load, seed)
 {
-    /// <summary>The least that the API allows, so that a holder who is stuck at a paused node loses the lock.</summary>
+    /// <summary>The API's minimum, so that a holder that is stuck at a paused node loses the lock.</summary>
     private const int TtlMs = 1000;
 
     private readonly string _name = Uri.EscapeDataString(name);
@@ -17,8 +17,8 @@ internal sealed class LockUser(CheckLoad load, int seed, string name) : Coordina
     protected override async Task UseOneAsync(CancellationToken stop)
     {
         // Without an owner, each request is a claim of its own, and no two may get the same token.
-        string terms = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{Random.Next(3) * 250}}ms"}""");
-        Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", terms)
+        string body = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{Random.Next(3) * 250}}ms"}""");
+        Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
         {
             Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
         }, stop);

@@ -3,10 +3,10 @@ using System.CommandLine.Parsing;
 
 namespace RaftStore.Kvctl;
 
-/// <summary>Says in one line what is wrong with a command line, and which word was probably meant.</summary>
-internal static class ParseProblem
+/// <summary>Describes a parse error in one line, and suggests a correction.</summary>
+internal static class ParseErrors
 {
-    /// <summary>What users of other stores type, and what it is called here. The word after a space applies to that command only.</summary>
+    /// <summary>Commands and options of other tools, and their names here. A key of two words applies only below that command.</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["endpoint"] = "status",
@@ -42,7 +42,7 @@ internal static class ParseProblem
     };
 
     /// <summary>Options that <c>get</c> has in other stores, and what to use here, since our <c>get</c> reads one key.</summary>
-    private static readonly Dictionary<string, string> Lists = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, string> RangeHints = new(StringComparer.Ordinal)
     {
         ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",
         ["--from-key"] = "to read a range, use kvctl list --start a --end z",
@@ -50,14 +50,14 @@ internal static class ParseProblem
         ["--limit"] = "to read several keys, use kvctl list --limit N",
     };
 
-    /// <summary>The problem; null if there is none.</summary>
+    /// <summary>The error message; null if the command line is valid.</summary>
     public static string? Of(ParseResult parsed)
     {
         Command command = parsed.CommandResult.Command;
         if (MistypedOption(parsed) is { } option)
         {
-            return command.Name == "get" && Lists.TryGetValue(option, out string? list) ? $"get reads one key; {list}"
-                : $"unknown option '{option}'" + (Guess(option, OptionsOf(command), command.Name)
+            return command.Name == "get" && RangeHints.TryGetValue(option, out string? list) ? $"get reads one key; {list}"
+                : $"unknown option '{option}'" + (Suggest(option, OptionsOf(command), command.Name)
                     ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null));
         }
 
@@ -90,11 +90,11 @@ internal static class ParseProblem
         parsed.Tokens.FirstOrDefault(token => token.Value is ['-', not '-', ..] && Synonyms.ContainsKey(token.Value))?.Value;
 
     private static string Unexpected(string word, Command command) =>
-        word.StartsWith('-') ? $"unknown option '{word}'" + Guess(word, OptionsOf(command))
+        word.StartsWith('-') ? $"unknown option '{word}'" + Suggest(word, OptionsOf(command))
         : $"unexpected argument '{word}'" + (command.Parents.First() is RootCommand ? command.Name : "") switch
         {
             "put" => "; a value with spaces needs quotes",
-            "get" => $"; {Lists["--from-key"]}",
+            "get" => $"; {RangeHints["--from-key"]}",
             "list" => "; to list a range, use --start a --end z",
             "watch" => "; to watch several keys, use --prefix",
             _ => "",
@@ -104,7 +104,7 @@ internal static class ParseProblem
         parent.Name == "settings" && word.Contains('=', StringComparison.Ordinal) ? $"to change a setting, use kvctl settings set {word}"
         : parent.Name == "settings" ? $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one"
         : parent.Name == "chaos" && word is "kill" or "pause" ? $"to {word} a node, use scripts/cluster.sh {word} NODE"
-        : $"unknown command '{word}'" + Guess(word, parent.Subcommands.Select(known => known.Name), parent.Name);
+        : $"unknown command '{word}'" + Suggest(word, parent.Subcommands.Select(known => known.Name), parent.Name);
 
     private static string Describe(ParseError error)
     {
@@ -123,7 +123,7 @@ internal static class ParseProblem
             [] => $"{name} is missing",
             [var token] when isNumber => $"{name} '{token.Value}' is not a whole number, or too large",
             [_, _, ..] when name.StartsWith('-') => $"{name} is given twice",
-            [_] when error.SymbolResult is ArgumentResult { Argument.Arity.MinimumNumberOfValues: > 1 and var least } => $"give at least {least} {name}s",
+            [_] when error.SymbolResult is ArgumentResult { Argument.Arity.MinimumNumberOfValues: > 1 and var min } => $"give at least {min} {name}s",
             _ => error.Message,
         };
     }
@@ -142,14 +142,14 @@ internal static class ParseProblem
     private static IEnumerable<string> OptionsOf(Command command) =>
         command.Options.Select(option => option.Name).Concat(command.Parents.OfType<Command>().SelectMany(OptionsOf));
 
-    private static string? Guess(string word, IEnumerable<string> known, string parent = "")
+    private static string? Suggest(string word, IEnumerable<string> known, string parent = "")
     {
         string? synonym = Synonyms.GetValueOrDefault($"{parent} {word}") ?? Synonyms.GetValueOrDefault(word);
         string meant = synonym ?? known.MinBy(candidate => Distance(word, candidate)) ?? "";
         return synonym is not null || Distance(word, meant) <= Math.Max(1, word.Length / 3) ? $"; did you mean {meant}?" : null;
     }
 
-    /// <summary>How many characters must be added, removed, changed or swapped with the next one to turn one word into the other.</summary>
+    /// <summary>The edit distance, in which swapping two adjacent characters counts as one edit.</summary>
     private static int Distance(string one, string other)
     {
         int[,] distance = new int[one.Length + 1, other.Length + 1];

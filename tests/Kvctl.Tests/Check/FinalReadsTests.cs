@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Check;
 namespace RaftStore.Kvctl.Tests.Check;
 
 [Trait("Speed", "Slow")]
-public sealed class AftermathTests
+public sealed class FinalReadsTests
 {
     [Fact]
     public async Task Run_SilentNode_EndsInTime()
@@ -15,16 +15,16 @@ public sealed class AftermathTests
         CheckRunOptions options = Options();
         using NodeConnection one = new(new CheckNode("n1", silent.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one];
-        var aftermath = new Aftermath(error, nodes);
+        var finalReads = new FinalReads(error, nodes);
         var reader = new CheckWorker(options, new CheckLoad(options, nodes, clock), 1);
 
         // A request may take ten minutes, and nobody waits for its end.
-        StateComparison states = await aftermath.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(3), CancellationToken.None)
+        StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(3), CancellationToken.None)
             .WaitAsync(TimeSpan.FromMinutes(2));
 
         Assert.Null(states.AreEqual);
-        Assert.NotNull(states.Trouble);
-        Assert.Equal(["n1 did not serve reads again"], aftermath.Troubles);
+        Assert.NotNull(states.Problem);
+        Assert.Equal(["n1 did not serve reads again"], finalReads.Problems);
     }
 
     [Fact]
@@ -38,13 +38,13 @@ public sealed class AftermathTests
         using NodeConnection one = new(new CheckNode("n1", refusing.Endpoint), clock, options.RequestTimeout);
         using NodeConnection two = new(new CheckNode("n2", well.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one, two];
-        var aftermath = new Aftermath(error, nodes);
+        var finalReads = new FinalReads(error, nodes);
         var reader = new CheckWorker(options, new CheckLoad(options, nodes, clock), 1);
 
-        StateComparison states = await aftermath.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(9), CancellationToken.None);
+        StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(9), CancellationToken.None);
 
-        Assert.Equal((null, "n1 does not answer"), (states.AreEqual, states.Trouble));
-        Assert.Equal(["n1 did not serve reads again"], aftermath.Troubles);
+        Assert.Equal((null, "n1 does not respond"), (states.AreEqual, states.Problem));
+        Assert.Equal(["n1 did not serve reads again"], finalReads.Problems);
         Assert.Equal(options.Keys, well.Requests.Count(request => request.Target.StartsWith("/v1/kv/", StringComparison.Ordinal)));
         Assert.Contains("waiting for n1 to serve reads", error.ToString(), StringComparison.Ordinal);
     }

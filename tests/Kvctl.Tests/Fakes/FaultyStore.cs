@@ -5,8 +5,8 @@ using System.Web;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>A store in memory that serves what <c>check</c> asks for, and can be made to lie.</summary>
-internal sealed class LyingStore : IDisposable
+/// <summary>A store in memory that serves the requests of <c>check</c>, and can return wrong results.</summary>
+internal sealed class FaultyStore : IDisposable
 {
     private readonly ScriptedServer _server;
     private readonly TaskCompletionSource _written = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -21,7 +21,7 @@ internal sealed class LyingStore : IDisposable
 
     /// <param name="lies">Whether the n-th read of a key returns its previous value.</param>
     /// <param name="others">The other members that it reports.</param>
-    public LyingStore(Func<int, bool> lies, params string[] others)
+    public FaultyStore(Func<int, bool> lies, params string[] others)
     {
         _lies = lies;
         _others = string.Concat(others.Select(other => "," + other));
@@ -33,7 +33,7 @@ internal sealed class LyingStore : IDisposable
     /// <summary>Whether watches miss every tenth change, but not the newest.</summary>
     public bool WatchesMissChanges { get; init; }
 
-    /// <summary>Sees each request first, one at a time. The store answers if this returns null.</summary>
+    /// <summary>Sees each request first, one at a time. The store responds if this returns null.</summary>
     public Func<ScriptedRequest, Reply?>? AnswerFirst { get; init; }
 
     /// <summary>Completes at the first write.</summary>

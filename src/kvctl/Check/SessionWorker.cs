@@ -4,7 +4,7 @@ using static System.FormattableString;
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>Writes one key in a session. Repeats each write until it is acknowledged, then repeats it or an older one once more, and reads the key.</summary>
-internal sealed class SessionUser(CheckLoad load, int seed, string prefix) : CoordinationClient(load, seed)
+internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : CoordinationWorker(load, seed)
 {
     /// <summary>The API promises ten minutes, for sessions and for their results.</summary>
     private const long TtlMs = 10 * 60 * 1000;
@@ -31,7 +31,7 @@ internal sealed class SessionUser(CheckLoad load, int seed, string prefix) : Coo
         }
     }
 
-    /// <summary>All tries share one idempotency key, so that a lost answer leaves no session behind. Any of them may have opened it.</summary>
+    /// <summary>All attempts share one idempotency key, so that a lost response leaves no session behind. Any of them may have opened it.</summary>
     private async Task<Exchange> OpenAsync(CancellationToken stop)
     {
         Request open = new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/sessions")

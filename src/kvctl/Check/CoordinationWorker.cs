@@ -5,16 +5,16 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>A client of leases, sessions or locks. Sends one request at a time, each to another node, and records the answers. Not thread-safe.</summary>
-internal abstract class CoordinationClient(CheckLoad load, int seed)
+/// <summary>A client of leases, sessions or locks. Sends one request at a time, each to another node, and records the responses. Not thread-safe.</summary>
+internal abstract class CoordinationWorker(CheckLoad load, int seed)
 {
     /// <summary>The pause before each request. It keeps these clients a small part of the load.</summary>
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan RequestDelay = TimeSpan.FromMilliseconds(20);
 
     private int _node;
 
     /// <summary>Everything that was granted to this client.</summary>
-    public List<Lifetime> Tenures { get; } = [];
+    public List<Lifetime> Lifetimes { get; } = [];
 
     /// <summary>The lease that is left to revoke; 0 for none.</summary>
     public long OpenLease { get; private set; }
@@ -38,14 +38,14 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
         }
     }
 
-    /// <summary>Asks for one lease, session or lock, and uses it until it has ended.</summary>
+    /// <summary>Acquires one lease, session or lock, and uses it until it has ended.</summary>
     protected abstract Task UseOneAsync(CancellationToken stop);
 
     /// <summary>Records a grant, and returns the list for the requests that follow it.</summary>
     protected List<Exchange> Begin(Exchange grant, long ttlMs)
     {
         List<Exchange> exchanges = [grant];
-        Tenures.Add(new Lifetime(ttlMs * 1000, exchanges));
+        Lifetimes.Add(new Lifetime(ttlMs * 1000, exchanges));
         OpenLease = grant.Lease;
         return exchanges;
     }
@@ -55,11 +55,11 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
 
     protected static long IdOf(JsonElement json, string name) => long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
 
-    /// <summary>Sends a request once. A request that was sent still gets its answer after the stop.</summary>
+    /// <summary>Sends a request once. A request that was sent still gets its response after the stop.</summary>
     /// <exception cref="OperationCanceledException">The run is over, and nothing was sent.</exception>
     protected async Task<Exchange> SendAsync(Request request, CancellationToken stop)
     {
-        await Task.Delay(Pause, stop);
+        await Task.Delay(RequestDelay, stop);
         if (!await load.TakeTurnAsync(stop))
         {
             throw new OperationCanceledException();
@@ -76,11 +76,11 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
 
         NodeConnection node = NextNode();
         long sentUs = load.NowUs;
-        (bool IsOk, byte[] Body)? answer = await node.SendAsync(message);
+        (bool IsOk, byte[] Body)? response = await node.SendAsync(message);
         Exchange unknown = new(request.Kind, ExchangeOutcome.Unknown, node.Node.Name, SentUs: sentUs, CompletedUs: load.NowUs);
         try
         {
-            return answer switch
+            return response switch
             {
                 (true, var body) => request.Read(unknown with { Outcome = ExchangeOutcome.Done }, JsonElement.Parse(body)),
                 (false, var body) => unknown with { Outcome = OutcomeOf(request, JsonElement.Parse(body)) },
@@ -90,7 +90,7 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
         catch (Exception exception) when (exception is JsonException or InvalidOperationException or KeyNotFoundException or FormatException
             or OverflowException)
         {
-            // An answer with an invalid body proves nothing.
+            // A response with an invalid body proves nothing.
             return unknown;
         }
     }
@@ -100,15 +100,15 @@ internal abstract class CoordinationClient(CheckLoad load, int seed)
         : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied") ? ExchangeOutcome.NotApplied
         : ExchangeOutcome.Unknown;
 
-    /// <summary>The next node in turn. Skips those that have just failed to answer, unless all have.</summary>
+    /// <summary>The next node in turn. Skips those that have just failed to respond, unless all have.</summary>
     private NodeConnection NextNode()
     {
         IEnumerable<int> turns = Enumerable.Range(_node + 1, load.Nodes.Count).Select(turn => turn % load.Nodes.Count);
-        _node = turns.MinBy(node => load.Nodes[node].QuietUntilUs > load.NowUs);
+        _node = turns.MinBy(node => load.Nodes[node].BackoffUntilUs > load.NowUs);
         return load.Nodes[_node];
     }
 
-    /// <summary>What to send, and how to read the answer.</summary>
+    /// <summary>What to send, and how to read the response.</summary>
     protected sealed record Request(ExchangeKind Kind, HttpMethod Method, FormattableString Target, string Body = "")
     {
         public IReadOnlyList<(string Name, string Value)> Headers { get; init; } = [];

@@ -3,8 +3,8 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Attaches keys to a lease and renews it for a while. Then revokes it or lets it expire, and tries to bring it back.</summary>
-internal sealed class LeaseUser(CheckLoad load, int seed, string prefix) : CoordinationClient(load, seed)
+/// <summary>Attaches keys to a lease and renews it for a while. Then revokes it or lets it expire, and checks that it cannot be renewed.</summary>
+internal sealed class LeaseWorker(CheckLoad load, int seed, string prefix) : CoordinationWorker(load, seed)
 {
     protected override async Task UseOneAsync(CancellationToken stop)
     {

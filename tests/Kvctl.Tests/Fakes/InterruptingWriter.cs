@@ -1,7 +1,7 @@
 namespace RaftStore.Kvctl.Tests.Fakes;
 
 /// <summary>Records what is written, and cancels as soon as a line of it contains a text.</summary>
-internal sealed class WatchedWriter(string said, CancellationTokenSource interrupt) : StringWriter
+internal sealed class InterruptingWriter(string said, CancellationTokenSource interrupt) : StringWriter
 {
     public override Task WriteLineAsync(string? value)
     {

@@ -3,14 +3,14 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. Waits for nodes that do not serve yet, and
-/// says which. Ends when it is stopped or its time is over. Not thread-safe.</summary>
-internal sealed class Aftermath(TextWriter log, IReadOnlyList<NodeConnection> nodes)
+/// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. It waits for nodes that do not serve yet, until a
+/// timeout. Not thread-safe.</summary>
+internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> nodes)
 {
     /// <summary>How long reading and comparing may take together.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>The same after an interruption. An interrupted command has one minute, and must also delete its keys in that time.</summary>
+    /// <summary>The timeout after Ctrl-C. An interrupted command has one minute, and must also delete its keys in that time.</summary>
     public static readonly TimeSpan MaxInterruptedTime = TimeSpan.FromSeconds(15);
 
     /// <summary>How many keys to read on each node, at most.</summary>
@@ -26,13 +26,13 @@ internal sealed class Aftermath(TextWriter log, IReadOnlyList<NodeConnection> no
     private string? _waiting;
 
     /// <summary>What went wrong.</summary>
-    public List<string> Troubles { get; } = [];
+    public List<string> Problems { get; } = [];
 
     /// <summary>Reads every key on every node and compares the states.</summary>
     /// <param name="reader">The client that reads.</param>
     /// <param name="keys">How many keys there are.</param>
     /// <param name="maxTime">How long it may take. Reading gets two thirds of it, to leave time for the comparison.</param>
-    /// <param name="stop">Ends the wait. What is unknown then stays unknown.</param>
+    /// <param name="stop">Ends the wait. The states then count as not compared.</param>
     /// <returns>What is known about the states. Does not throw if it is stopped.</returns>
     public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan maxTime, CancellationToken stop)
     {
@@ -44,10 +44,10 @@ internal sealed class Aftermath(TextWriter log, IReadOnlyList<NodeConnection> no
             await ReadEverywhereAsync(reader, Math.Min(keys, MaxKeys), readingOver.Token);
         }
 
-        StateComparison states = await StateComparison.MakeAsync(nodes, trouble => TellAsync($"waiting for equal states: {trouble}"), over.Token);
+        StateComparison states = await StateComparison.MakeAsync(nodes, problem => ReportAsync($"waiting for equal states: {problem}"), over.Token);
         if (stop.IsCancellationRequested && states.AreEqual is null)
         {
-            Troubles.Add($"interrupted while {_waiting ?? "every node was asked"}");
+            Problems.Add($"interrupted while {_waiting ?? "every node was asked"}");
         }
 
         return states;
@@ -76,14 +76,14 @@ internal sealed class Aftermath(TextWriter log, IReadOnlyList<NodeConnection> no
                 return;
             }
 
-            await TellAsync($"waiting for {Names(left.Keys)} to serve reads");
-            await CheckLoad.PassAsync(TimeSpan.FromMilliseconds(100), stop);
+            await ReportAsync($"waiting for {Names(left.Keys)} to serve reads");
+            await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(100), stop);
         }
 
-        Troubles.Add($"{Names(left.Keys)} did not serve reads again");
+        Problems.Add($"{Names(left.Keys)} did not serve reads again");
     }
 
-    private async Task TellAsync(string what)
+    private async Task ReportAsync(string what)
     {
         _waiting = what;
         if (!_sinceNote.IsRunning || _sinceNote.Elapsed > NoteInterval)

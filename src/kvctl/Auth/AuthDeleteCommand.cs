@@ -6,10 +6,9 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Auth;
 
 /// <summary><c>delete</c> for users, roles and tokens.</summary>
-internal static class Deletion
+internal static class AuthDeleteCommand
 {
-    /// <summary>Makes the command.</summary>
-    /// <param name="what">What it deletes.</param>
+    /// <param name="what">"user", "role" or "token".</param>
     /// <param name="delete">Deletes one with that name; returns false if there is none.</param>
     public static Command Create(string what, Func<AuthClient, string, CancellationToken, Task<bool>> delete)
     {
