@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
 using RaftStore.Verification.Operations;
-using Operation = RaftStore.Verification.Operation;
+using Operation = RaftStore.Verification.Operations.Operation;
 
 namespace RaftStore.Kvctl.Check;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using RaftStore.Client;
 using RaftStore.Verification.Operations;
-using Operation = RaftStore.Verification.Operation;
+using Operation = RaftStore.Verification.Operations.Operation;
 
 namespace RaftStore.Kvctl.Check;
 
