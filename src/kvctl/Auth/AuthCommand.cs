@@ -82,6 +82,6 @@ internal static class AuthCommand
     }
 
     private static void PrintStatus(Session session, bool isOn) => session.Print(session.IsJson
-        ? Json.Write(json => json.WriteBoolean("enabled", isOn)) + "\n"
+        ? Json.Line(new(isOn), ApiJson.Default.AuthStatus)
         : isOn ? "on: every request needs a role that permits it\n" : "off: every client has full access\n");
 }

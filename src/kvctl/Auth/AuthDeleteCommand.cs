@@ -1,5 +1,6 @@
 using System.CommandLine;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -23,7 +24,7 @@ internal static class AuthDeleteCommand
                 return ExitCode.NotFound;
             }
 
-            session.Print(session.IsJson ? Json.Write(json => json.WriteString("name", wanted)) + "\n" : $"{wanted} deleted\n");
+            session.Print(session.IsJson ? Json.Line(new(wanted), ApiJson.Default.NameResponse) : $"{wanted} deleted\n");
             return ExitCode.Ok;
         });
         return command;

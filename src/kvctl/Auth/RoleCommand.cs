@@ -81,28 +81,5 @@ internal static class RoleCommand
         ?? permission.Key64 ?? (permission.Prefix64 is { } encoded ? encoded + "*" : null)
         ?? $"{permission.Start ?? permission.Start64}..{permission.End ?? permission.End64}";
 
-    private static string ToJson(RoleInfo role) => Json.Write(json =>
-    {
-        json.WriteString("name", role.Name);
-        json.WriteStartArray("permissions");
-        foreach (RolePermission permission in role.Permissions)
-        {
-            json.WriteStartObject();
-            (string Name, string? Value)[] fields =
-            [
-                ("key", permission.Key), ("prefix", permission.Prefix), ("start", permission.Start), ("end", permission.End),
-                ("key64", permission.Key64), ("prefix64", permission.Prefix64), ("start64", permission.Start64), ("end64", permission.End64),
-                ("access", permission.Access),
-            ];
-            foreach ((string field, string? value) in fields)
-            {
-                Json.WriteOptional(json, field, value);
-            }
-
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        Json.WriteTexts(json, "admin", role.Admin);
-    }) + "\n";
+    private static string ToJson(RoleInfo role) => Json.Line(role, ApiJson.Default.RoleInfo);
 }

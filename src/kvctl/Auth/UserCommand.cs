@@ -30,12 +30,7 @@ internal static class UserCommand
             IReadOnlyList<UserInfo> users = await session.Client.Auth.ListUsersAsync(cancellationToken);
             if (session.IsJson)
             {
-                session.Print(string.Concat(users.Select(user => Json.Write(json =>
-                {
-                    json.WriteString("name", user.Name);
-                    Json.WriteTexts(json, "roles", user.Roles);
-                    json.WriteBoolean("hasPassword", user.HasPassword);
-                }) + "\n")));
+                session.Print(string.Concat(users.Select(user => Json.Line(user, ApiJson.Default.UserInfo))));
             }
             else
             {
@@ -95,7 +90,7 @@ internal static class UserCommand
 
     private static int PrintSaved(Session session, string user)
     {
-        session.Print(session.IsJson ? Json.Write(json => json.WriteString("name", user)) + "\n" : $"{user} saved\n");
+        session.Print(session.IsJson ? Json.Line(new(user), ApiJson.Default.NameResponse) : $"{user} saved\n");
         return ExitCode.Ok;
     }
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -152,13 +153,13 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     }
 
     private static async Task<string?> VersionOfAsync(NodeConnection node, CancellationToken cancellationToken) =>
-        (await node.JsonAsync("/v1/status", cancellationToken))?.TryGetProperty("version", out var text) == true ? text.GetString() : null;
+        (await node.GetAsync("/v1/status", ApiJson.Default.NodeStatus, cancellationToken))?.Version;
 
     private async Task RequireFaultInjectionAsync(NodeConnection[] connections)
     {
         foreach (NodeConnection connection in options.NeedsFaultInjection ? connections : [])
         {
-            if (await connection.JsonAsync("/v1/faults") is null)
+            if (await connection.GetAsync("/v1/faults", ApiJson.Default.NodeFaults) is null)
             {
                 throw new UsageException(
                     $"--chaos partition, oneway, delay and stall need nodes that were started with --enable-fault-injection, and {connection.Node.Name} "

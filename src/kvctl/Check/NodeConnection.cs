@@ -5,6 +5,8 @@ using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using RaftStore.Contracts;
 using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
@@ -89,13 +91,14 @@ internal sealed class NodeConnection : IDisposable
         }
     }
 
-    /// <summary>The JSON response to a GET; null if there is none.</summary>
-    public async Task<JsonElement?> JsonAsync(string path, CancellationToken cancellationToken = default)
+    /// <summary>Gets a resource; null if the request fails or the body is invalid.</summary>
+    public async Task<T?> GetAsync<T>(string path, JsonTypeInfo<T> type, CancellationToken cancellationToken = default)
+        where T : class
     {
         try
         {
             using HttpResponseMessage response = await _http.GetAsync(new Uri(path, UriKind.Relative), cancellationToken);
-            return response.IsSuccessStatusCode ? JsonElement.Parse(await response.Content.ReadAsByteArrayAsync(cancellationToken)) : null;
+            return response.IsSuccessStatusCode ? Parse(await response.Content.ReadAsByteArrayAsync(cancellationToken), type) : null;
         }
         catch (Exception exception) when (exception is HttpRequestException or IOException or JsonException
             || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
@@ -108,9 +111,9 @@ internal sealed class NodeConnection : IDisposable
 
     private static HttpRequestMessage Build(Operation operation)
     {
-        if (TransactionCall.IsFor(operation))
+        if (IsTransaction(operation))
         {
-            return TransactionCall.Build(operation);
+            return BuildTransaction(operation);
         }
 
         string key = "/v1/kv/" + Uri.EscapeDataString(operation.Key);
@@ -119,7 +122,7 @@ internal sealed class NodeConnection : IDisposable
         {
             OperationKind.Get => new HttpRequestMessage(HttpMethod.Get, $"{key}?{at}"),
             OperationKind.Range => new HttpRequestMessage(HttpMethod.Get,
-                $"/v1/kv?start={Uri.EscapeDataString(operation.Key)}&end={Uri.EscapeDataString(operation.End!)}&encoding=utf8&{at}"),
+                $"/v1/kv?start={Uri.EscapeDataString(operation.Key)}&end={Uri.EscapeDataString(operation.End!)}&{at}"),
             OperationKind.Put => new HttpRequestMessage(HttpMethod.Put, key) { Content = new ByteArrayContent(Encoding.UTF8.GetBytes(operation.Value!)) },
             // If a pooled connection is dead, the handler resends a request by itself, unless it has content. Empty content is enough.
             OperationKind.Delete => new HttpRequestMessage(HttpMethod.Delete, key) { Content = new ByteArrayContent([]) },
@@ -137,6 +140,23 @@ internal sealed class NodeConnection : IDisposable
         }
 
         return request;
+    }
+
+    /// <summary>Half of the conditional puts are sent as transactions, which must behave the same.</summary>
+    private static bool IsTransaction(Operation operation) =>
+        operation.Kind == OperationKind.Put && !operation.Condition.IsNone && (operation.Value![^1] - '0') % 2 == 0;
+
+    /// <summary>The condition becomes a comparison. If it fails, the key is read.</summary>
+    private static HttpRequestMessage BuildTransaction(Operation operation)
+    {
+        byte[] key = Encoding.UTF8.GetBytes(operation.Key);
+        TransactionCompare compare = operation.Condition.IsRevision
+            ? new("modRevision", "=", JsonElement.Parse(operation.Condition.Revision.ToString(CultureInfo.InvariantCulture))) { Key = key }
+            : new("exists", "=", JsonElement.Parse(operation.Condition.IsExists ? "true" : "false")) { Key = key };
+        var transaction = new TransactionRequest(
+            [compare], Success: [new(Put: new(key, Encoding.UTF8.GetBytes(operation.Value!)))], Failure: [new(Get: new() { Key = key })]);
+        string body = JsonSerializer.Serialize(transaction, ApiJson.Default.TransactionRequest);
+        return new HttpRequestMessage(HttpMethod.Post, "/v1/txn") { Content = new StringContent(body, new MediaTypeHeaderValue("application/json")) };
     }
 
     private static Operation Read(Operation operation, HttpResponseMessage response, byte[] body)
@@ -163,45 +183,55 @@ internal sealed class NodeConnection : IDisposable
                     ModRevision = isGetOfNothing ? 0 : TagOf(response)
                 },
                 OperationKind.Range => ReadRange(operation, response, body),
-                _ => TransactionCall.IsFor(operation) ? TransactionCall.Read(operation, body) : ReadWrite(operation, body),
+                OperationKind.Put when IsTransaction(operation) => ReadTransaction(operation, body),
+                OperationKind.Put => operation with { Changed = true, Revision = Parse(body, ApiJson.Default.PutKeyResponse).Revision },
+                _ => ReadDelete(operation, body),
             };
         }
-        catch (Exception exception) when (exception is JsonException or InvalidOperationException or KeyNotFoundException or FormatException)
+        catch (JsonException)
         {
             // A success with an invalid body proves nothing.
             return operation with { Outcome = OperationOutcome.Unknown };
         }
     }
 
-    private static Operation ReadWrite(Operation operation, byte[] body)
+    private static Operation ReadDelete(Operation operation, byte[] body)
     {
-        JsonElement json = JsonElement.Parse(body);
-        long revision = json.GetProperty("revision").GetInt64();
-        bool changed = operation.Kind == OperationKind.Put || json.GetProperty("deleted").GetInt64() > 0;
-        return operation with { Changed = changed, Revision = revision };
+        DeleteResponse result = Parse(body, ApiJson.Default.DeleteResponse);
+        return operation with { Changed = result.Deleted > 0, Revision = result.Revision };
     }
+
+    private static Operation ReadTransaction(Operation operation, byte[] body) => Parse(body, ApiJson.Default.TransactionResponse) switch
+    {
+        { Succeeded: true } result => operation with { Changed = true, Revision = result.Revision },
+        { Responses: [{ Get.Items: ([] or [not null]) and var items }] } result =>
+            operation with { Changed = false, Revision = result.Revision, ModRevision = items is [var item] ? item.ModRevision : 0 },
+        _ => throw new JsonException("The failure branch has no result."),
+    };
 
     private static Operation ReadRange(Operation operation, HttpResponseMessage response, byte[] body)
     {
-        JsonElement json = JsonElement.Parse(body);
-        List<ReadItem> items = [];
-        foreach (JsonElement item in json.GetProperty("items").EnumerateArray())
+        ListResponse page = Parse(body, ApiJson.Default.ListResponse);
+        if (page.Items is null || page.Items.Any(item => item is null))
         {
-            items.Add(new ReadItem(item.GetProperty("key").GetString()!, item.GetProperty("value").GetString()!, item.GetProperty("modRevision").GetInt64()));
+            throw new JsonException("Items are missing.");
         }
 
+        ReadItem[] items =
+            [.. page.Items.Select(item => new ReadItem(Encoding.UTF8.GetString(item.Key.Span), Encoding.UTF8.GetString(item.Value.Span), item.ModRevision))];
+
         // A shortened page says nothing about the keys after its last one.
-        string? end = json.TryGetProperty("more", out JsonElement more) && more.GetBoolean() && items.Count > 0 ? items[^1].Key + "\0" : operation.End;
-        long revision = json.GetProperty("revision").GetInt64();
-        return operation with { Items = items, End = end, Revision = operation.AtRevision >= 0 ? RevisionOf(response) : revision };
+        string? end = page.More && items.Length > 0 ? items[^1].Key + "\0" : operation.End;
+        return operation with { Items = items, End = end, Revision = operation.AtRevision >= 0 ? RevisionOf(response) : page.Revision };
     }
+
+    private static T Parse<T>(byte[] body, JsonTypeInfo<T> type) => JsonSerializer.Deserialize(body, type) ?? throw new JsonException("The body is null.");
 
     private static bool SaysNotApplied(byte[] body)
     {
         try
         {
-            return JsonElement.Parse(body) is { ValueKind: JsonValueKind.Object } json && json.TryGetProperty("outcome", out JsonElement outcome)
-                && outcome.ValueKind == JsonValueKind.String && outcome.GetString() == "not-applied";
+            return Parse(body, ApiJson.Default.ProblemResponse).Outcome == "not-applied";
         }
         catch (JsonException)
         {

@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Text.Json;
+using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Check;
 
@@ -49,14 +49,15 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
 
     private static async Task<(StateComparison? Made, string Problem)> TryAsync(IReadOnlyList<NodeConnection> nodes, CancellationToken cancellationToken)
     {
-        JsonElement?[] statuses = await Task.WhenAll(nodes.Select(node => node.JsonAsync("/v1/status", cancellationToken)));
+        NodeStatus?[] statuses = await Task.WhenAll(nodes.Select(node => node.GetAsync("/v1/status", ApiJson.Default.NodeStatus, cancellationToken)));
         int silent = Array.FindIndex(statuses, status => status is null);
         if (silent >= 0)
         {
             return (null, $"{nodes[silent].Node.Name} does not respond");
         }
 
-        long[] applied = [.. statuses.Select(status => status!.Value.TryGetProperty("appliedIndex", out JsonElement index) ? index.GetInt64() : -1)];
+        // A node that is still starting has no role and no applied index.
+        long[] applied = [.. statuses.Select(status => status is { Role: null, AppliedIndex: 0 } ? -1 : status!.AppliedIndex)];
         if (applied.Distinct().Count() > 1 || applied[0] < 0)
         {
             return (null,
@@ -64,18 +65,17 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
                 + $"{string.Join(", ", nodes.Select((node, i) => $"{node.Node.Name} is at {applied[i].ToString(CultureInfo.InvariantCulture)}"))}");
         }
 
-        JsonElement?[] asked = await Task.WhenAll(
-            nodes.Select(node => node.JsonAsync($"/v1/status?at={applied[0].ToString(CultureInfo.InvariantCulture)}", cancellationToken)));
+        NodeStatus?[] asked = await Task.WhenAll(
+            nodes.Select(node => node.GetAsync($"/v1/status?at={applied[0]}", ApiJson.Default.NodeStatus, cancellationToken)));
         var hashes = new SortedDictionary<string, string>(StringComparer.Ordinal);
         for (int i = 0; i < nodes.Count; i++)
         {
-            if (asked[i] is not { } status || !status.TryGetProperty("stateHash", out JsonElement hash) || hash.ValueKind != JsonValueKind.Object
-                || hash.GetProperty("index").GetInt64() != applied[0])
+            if (asked[i]?.StateHash is not { } hash || hash.Index != applied[0])
             {
                 return (null, $"{nodes[i].Node.Name} applied more entries before it was asked for its hash");
             }
 
-            hashes[nodes[i].Node.Name] = hash.GetProperty("hash").GetString() ?? string.Empty;
+            hashes[nodes[i].Node.Name] = hash.Hash ?? string.Empty;
         }
 
         return (new StateComparison(hashes.Values.Distinct(StringComparer.Ordinal).Count() == 1, applied[0], hashes, null), string.Empty);

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -36,11 +37,7 @@ internal static class CompactCommand
             }
 
             session.Print(session.IsJson
-                ? Json.Write(json =>
-                {
-                    json.WriteNumber("revision", present);
-                    json.WriteNumber("compactedRevision", target);
-                }) + "\n"
+                ? Json.Line(new(present, target), ApiJson.Default.CompactResponse)
                 : string.Create(CultureInfo.InvariantCulture, $"revisions {target} to {present} can be read\n"));
             return ExitCode.Ok;
         });

@@ -42,11 +42,7 @@ internal static class DelCommand
     {
         if (session.IsJson)
         {
-            session.Print(Json.Write(json =>
-            {
-                json.WriteNumber("revision", result.Revision);
-                json.WriteNumber("deleted", result.Deleted);
-            }) + "\n");
+            session.Print(Json.Line(new(result.Revision, result.Deleted), ApiJson.Default.DeleteResponse));
         }
         else if (result.Deleted > 0)
         {

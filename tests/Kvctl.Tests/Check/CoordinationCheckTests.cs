@@ -43,7 +43,7 @@ public sealed class CoordinationCheckTests : IDisposable
     /// <summary>Runs until the store has returned each wrong result, and expects exit code 6.</summary>
     private async Task<Shell.Ran> RunAsync(params string[] arguments)
     {
-        using FaultyStore store = new(_ => false) { AnswerFirst = Answer };
+        using FaultyStore store = new(_ => false) { Intercept = Respond };
         using CancellationTokenSource interrupt = new();
         Task<Shell.Ran> running = Shell.RunAsync([store.Endpoint], interrupt.Token,
             ["check", "--duration", "2m", "--request-timeout", "2m", "--clients", "1", "--rate", "500", "--seed", "1", "--report", _report, .. arguments]);
@@ -55,7 +55,7 @@ public sealed class CoordinationCheckTests : IDisposable
         return ran;
     }
 
-    private Reply? Answer(ScriptedRequest request)
+    private Reply? Respond(ScriptedRequest request)
     {
         switch (request.Method, Uri.UnescapeDataString(request.Target).Split('/')[2..])
         {

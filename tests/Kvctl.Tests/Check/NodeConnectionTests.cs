@@ -64,10 +64,24 @@ public sealed class NodeConnectionTests
     public async Task List_ShortenedPage_EndsAfterItsLastKey()
     {
         Operation list = await RunAsync(
-            Reply.Json(200, """{"revision":7,"count":1,"more":true,"cursor":"c","items":[{"key":"check/b","value":"v","modRevision":2}]}""",
+            Reply.Json(200, """{"revision":7,"count":1,"more":true,"cursor":"c","items":["""
+                + """{"key":"Y2hlY2svYg==","value":"dg==","createRevision":2,"modRevision":2,"version":1}]}""",
             "RaftStore-Revision: 7"), List);
         Assert.Equal((OperationOutcome.Ok, 7L, "check/b\0"), (list.Outcome, list.Revision, list.End));
         Assert.Equal([new ReadItem("check/b", "v", 2)], list.Items);
+    }
+
+    [Theory]
+    [InlineData("null")]
+    [InlineData("{}")]
+    [InlineData("""{"revision":7,"count":1,"succeeded":false,"responses":[]}""")]
+    [InlineData("""{"revision":7,"count":1,"items":[null],"succeeded":false,"responses":[{"get":{"items":[null]}}]}""")]
+    public async Task Request_SuccessWithAnInvalidBody_IsUnknown(string body)
+    {
+        foreach (Operation operation in new[] { Put, Delete, List, Put with { Value = "2", Condition = Precondition.IfAbsent } })
+        {
+            Assert.Equal(OperationOutcome.Unknown, (await RunAsync(Reply.Json(200, body), operation)).Outcome);
+        }
     }
 
     private static async Task<Operation> RunAsync(Reply reply, Operation operation)

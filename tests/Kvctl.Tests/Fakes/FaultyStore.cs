@@ -25,7 +25,7 @@ internal sealed class FaultyStore : IDisposable
     {
         _lies = lies;
         _others = string.Concat(others.Select(other => "," + other));
-        _server = new ScriptedServer(Answer);
+        _server = new ScriptedServer(Respond);
     }
 
     public Uri Endpoint => _server.Endpoint;
@@ -34,7 +34,7 @@ internal sealed class FaultyStore : IDisposable
     public bool WatchesMissChanges { get; init; }
 
     /// <summary>Sees each request first, one at a time. The store responds if this returns null.</summary>
-    public Func<ScriptedRequest, Reply?>? AnswerFirst { get; init; }
+    public Func<ScriptedRequest, Reply?>? Intercept { get; init; }
 
     /// <summary>Completes at the first write.</summary>
     public Task Written => _written.Task;
@@ -53,13 +53,13 @@ internal sealed class FaultyStore : IDisposable
 
     public void Dispose() => _server.Dispose();
 
-    private Reply Answer(ScriptedRequest request)
+    private Reply Respond(ScriptedRequest request)
     {
         lock (_lock)
         {
             (string path, _, string query) = request.Target.Split('?', 2) is [var first, var second]
                 ? (first, '?', second) : (request.Target, '?', string.Empty);
-            return AnswerFirst?.Invoke(request) ?? path switch
+            return Intercept?.Invoke(request) ?? path switch
             {
                 "/v1/cluster" => Reply.Json(200,
                     $$"""{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":["""
@@ -93,10 +93,7 @@ internal sealed class FaultyStore : IDisposable
             return Reply.Problem(410, "compacted", null);
         }
 
-        string items = string.Join(',',
-            found.Select(
-            pair => string.Create(CultureInfo.InvariantCulture,
-            $"{{\"key\":\"{pair.Key}\",\"value\":\"{pair.Value.Value}\",\"modRevision\":{pair.Value.Revision}}}")));
+        string items = string.Join(',', found.Select(pair => Item(pair.Key, pair.Value.Value, pair.Value.Revision)));
         return Reply.Json(200,
             string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{_revision},\"count\":{found.Length},\"more\":false,\"items\":[{items}]}}"), Revision);
     }
@@ -119,15 +116,17 @@ internal sealed class FaultyStore : IDisposable
                 continue;
             }
 
-            string item = string.Create(CultureInfo.InvariantCulture,
-                $"\"createRevision\":{revision},\"modRevision\":{revision},\"version\":1,\"value\":\"{Base64(value ?? "")}\",\"key\":\"{Base64(key)}\"");
+            string item = Item(key, value ?? "", revision);
             string type = value is null ? "delete" : "put";
             events.Append(CultureInfo.InvariantCulture,
-                $"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{{\"type\":\"{type}\",\"item\":{{{item}}}}}]}}\n\n");
+                $"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{{\"type\":\"{type}\",\"item\":{item}}}]}}\n\n");
         }
 
         return Reply.Binary(Encoding.UTF8.GetBytes(events.ToString()));
     }
+
+    private static string Item(string key, string value, long revision) =>
+        $$"""{"key":"{{Base64(key)}}","value":"{{Base64(value)}}","createRevision":{{revision}},"modRevision":{{revision}},"version":1}""";
 
     private static string Base64(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
 
@@ -135,18 +134,18 @@ internal sealed class FaultyStore : IDisposable
     private Reply Transact(JsonElement json)
     {
         JsonElement compare = json.GetProperty("compare")[0];
-        string key = compare.GetProperty("key").GetString()!;
+        string key = Encoding.UTF8.GetString(compare.GetProperty("key").GetBytesFromBase64());
         JsonElement wanted = compare.GetProperty("value");
         bool exists = _content.TryGetValue(key, out (string Value, long Revision) held);
         if (wanted.ValueKind == JsonValueKind.Number ? wanted.GetInt64() != held.Revision : wanted.GetBoolean() != exists)
         {
-            string item = exists ? string.Create(CultureInfo.InvariantCulture, $"{{\"modRevision\":{held.Revision}}}") : "";
+            string item = exists ? Item(key, held.Value, held.Revision) : "";
             return Reply.Json(200, string.Create(CultureInfo.InvariantCulture,
                 $"{{\"succeeded\":false,\"revision\":{_revision},\"responses\":[{{\"get\":{{\"items\":[{item}]}}}}]}}"));
         }
 
         _revision++;
-        Write(key, json.GetProperty("success")[0].GetProperty("put").GetProperty("value").GetString()!);
+        Write(key, Encoding.UTF8.GetString(json.GetProperty("success")[0].GetProperty("put").GetProperty("value").GetBytesFromBase64()));
         return Reply.Json(200, string.Create(CultureInfo.InvariantCulture, $"{{\"succeeded\":true,\"revision\":{_revision},\"responses\":[]}}"));
     }
 
