@@ -90,7 +90,7 @@ internal static class CheckCommand
         CheckSummary summary = await new CheckRun(session, options, members).RunAsync(cancellationToken);
         await File.WriteAllTextAsync(options.ReportPath, CheckReport.ToPage(summary), new UTF8Encoding(false), CancellationToken.None);
         session.Print(session.IsJson ? CheckReport.ToJson(summary) + "\n" : CheckReport.ToText(summary));
-        if (summary.CountOf(Verification.OperationOutcome.Ok) == 0)
+        if (summary.CountOf(Verification.Operations.OperationOutcome.Ok) == 0)
         {
             session.Note("check: no request succeeded, so nothing was checked");
             return ExitCode.Unavailable;

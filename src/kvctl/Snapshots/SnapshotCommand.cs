@@ -60,7 +60,7 @@ internal static class SnapshotCommand
             HelpName = "HOST:PORT",
             DefaultValueFactory = _ => DefaultPeer
         };
-        var bump = new Option<long?>("--bump-revision") { Description = Node.NewCluster.BumpHelp, HelpName = "N" };
+        var bump = new Option<long?>("--bump-revision") { Description = Node.Recovery.NewCluster.BumpHelp, HelpName = "N" };
         var command = new Command("restore",
             "Creates a new cluster of one member, with a new id, from a snapshot. No running node is needed. Then start it: raftstore --name NAME "
             + "--data DIR")
