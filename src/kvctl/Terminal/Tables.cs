@@ -1,5 +1,6 @@
 using System.Text;
 using Spectre.Console;
+using Spectre.Console.Rendering;
 
 namespace RaftStore.Kvctl.Terminal;
 
@@ -45,11 +46,11 @@ internal static class Tables
             table.AddRow(shown.Select(column => new Text(row[column])));
         }
 
-        IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings { Ansi = AnsiSupport.No, Out = new AnsiConsoleOutput(TextWriter.Null) });
-        console.Profile.Height = cells.Length;
-
-        // The border adds a blank margin on the right, and blank lines above and below. They are not printed.
-        console.Profile.Width = Math.Max(terminalWidth, minWidth) + Indent.Length;
-        return string.Concat(table.GetSegments(console).Select(segment => segment.Text)).Split('\n').Where(line => !string.IsNullOrWhiteSpace(line));
+        // The border adds a margin on the right and blank lines around the table. Both are removed, and the rule is cut to the width of the cells.
+        int width = Math.Max(terminalWidth, minWidth) + Indent.Length;
+        var options = new RenderOptions(new Capabilities { Unicode = true }, new Size(width, cells.Length));
+        string text = string.Concat(((IRenderable)table).Render(options, width).Select(segment => segment.Text));
+        return text.Split('\n').Where(line => !string.IsNullOrWhiteSpace(line))
+            .Select(line => line[0] == '─' ? Indent + line[(2 * Indent.Length)..] : line);
     }
 }

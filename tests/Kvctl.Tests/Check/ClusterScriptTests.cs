@@ -17,7 +17,7 @@ public sealed class ClusterScriptTests : IDisposable
     {
         await WriteAsync("#!/usr/bin/awk -f\nBEGIN { print \"awk \" ARGV[1] \" \" ARGV[2] > \"/dev/stderr\"; exit 3 }\n", Executable);
 
-        Assert.Equal($"{_path} kill n1: awk kill n1", (await ClusterScript.RunAsync(_path, "kill", Node)).Wrong);
+        Assert.Equal($"{_path} kill n1: awk kill n1", (await ClusterScript.RunAsync(_path, "kill", Node)).Error);
     }
 
     [Fact]
@@ -25,7 +25,7 @@ public sealed class ClusterScriptTests : IDisposable
     {
         await WriteAsync("#!/usr/bin/awk -f\n[[ $1 == kill && -n $BASH_VERSION ]] || exit 1\n", UnixFileMode.UserRead | UnixFileMode.UserWrite);
 
-        Assert.Null((await ClusterScript.RunAsync(_path, "kill", Node)).Wrong);
+        Assert.Null((await ClusterScript.RunAsync(_path, "kill", Node)).Error);
     }
 
     [Fact]
@@ -33,7 +33,7 @@ public sealed class ClusterScriptTests : IDisposable
     {
         await WriteAsync("[[ $1 == kill && -n $BASH_VERSION ]] || exit 1\n", Executable);
 
-        Assert.Null((await ClusterScript.RunAsync(_path, "kill", Node)).Wrong);
+        Assert.Null((await ClusterScript.RunAsync(_path, "kill", Node)).Error);
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class ClusterScriptTests : IDisposable
     {
         await WriteAsync("#!/nowhere/at/all\n", Executable);
 
-        Assert.StartsWith($"{_path} kill n1: ", (await ClusterScript.RunAsync(_path, "kill", Node)).Wrong, StringComparison.Ordinal);
+        Assert.StartsWith($"{_path} kill n1: ", (await ClusterScript.RunAsync(_path, "kill", Node)).Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -7,16 +7,16 @@ public sealed class TablesTests
 {
     [Fact]
     public void Print_WideTerminal_ShowsEveryColumn()
-        => Assert.Equal(["  name   lag   health", " ──────────────────────", "  n1     12    healthy"],
+        => Assert.Equal(["  name   lag   health", "  ────────────────────", "  n1     12    healthy"],
             Print(80, ["name", "lag", "health"], [["n1", "12", "healthy"]], "lag"));
 
     [Fact]
     public void Print_NarrowTerminal_DropsOptionalColumns()
-        => Assert.Equal(["  name   health", " ────────────────", "  n1     healthy"], Print(20, ["name", "lag", "health"], [["n1", "12", "healthy"]], "lag"));
+        => Assert.Equal(["  name   health", "  ──────────────", "  n1     healthy"], Print(20, ["name", "lag", "health"], [["n1", "12", "healthy"]], "lag"));
 
     [Fact]
     public void Print_LongSentence_WrapsBetweenWords()
-        => Assert.Equal(["  node   faults", " ────────────────────", "  n1     refused the", "         connection"],
+        => Assert.Equal(["  node   faults", "  ──────────────────", "  n1     refused the", "         connection"],
             Print(20, ["node", "faults"], [["n1", "refused the connection"]]));
 
     [Fact]
