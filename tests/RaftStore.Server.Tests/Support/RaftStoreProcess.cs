@@ -21,6 +21,7 @@ internal sealed partial class RaftStoreProcess : IDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true
         };
+        start.Environment.Remove("RAFTSTORE_UPDATE_REFERENCE"); // The program would refuse it as an unknown setting.
         _process = Process.Start(start)!;
         _process.OutputDataReceived += (_, line) => Add(_output, line.Data);
         _process.ErrorDataReceived += (_, line) => Add(_errors, line.Data);
