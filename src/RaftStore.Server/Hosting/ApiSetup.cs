@@ -20,6 +20,7 @@ internal static class ApiSetup
             .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
             .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeLatencyMetrics>();
         services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>();
+        OpenApiEndpoint.AddServices(services);
         EtcdEndpoints.AddServices(services);
     }
 
