@@ -16,7 +16,7 @@ internal sealed class InProcessCluster : IDisposable
 {
     private const int Size = 3;
 
-    private readonly Node.Replica[] _replicas = new Node.Replica[Size];
+    private readonly Node.Runtime.Replica[] _replicas = new Node.Runtime.Replica[Size];
     private readonly NodeRuntime[] _runtimes = new NodeRuntime[Size];
     private readonly List<IDisposable> _owned = [];
     private Exception? _fatal;
@@ -35,7 +35,7 @@ internal sealed class InProcessCluster : IDisposable
             directory.WriteIdentity(identity);
             RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions(), NodeClock.SystemMs, Microseconds);
             var options = new NodeOptions { Cluster = cluster, Raft = new RaftOptions { Id = id, Seed = (ulong)(i + 1) } };
-            _replicas[i] = new Node.Replica(options, recovered.Start, new Network(this, id));
+            _replicas[i] = new Node.Runtime.Replica(options, recovered.Start, new Network(this, id));
             _runtimes[i] = new NodeRuntime(_replicas[i], recovered.Start.Log, exception => _fatal ??= exception);
             _owned.Add(recovered.Log);
             _owned.Add(directory);
@@ -51,10 +51,10 @@ internal sealed class InProcessCluster : IDisposable
     }
 
     /// <summary>The leader.</summary>
-    public Node.Replica Leader { get; }
+    public Node.Runtime.Replica Leader { get; }
 
     /// <summary>A follower.</summary>
-    public Node.Replica Follower => _replicas.First(replica => replica != Leader);
+    public Node.Runtime.Replica Follower => _replicas.First(replica => replica != Leader);
 
     public void Dispose()
     {
@@ -74,9 +74,9 @@ internal sealed class InProcessCluster : IDisposable
 
     private void ConnectAll()
     {
-        foreach (Node.Replica replica in _replicas)
+        foreach (Node.Runtime.Replica replica in _replicas)
         {
-            foreach (Node.Replica peer in _replicas.Where(other => other != replica))
+            foreach (Node.Runtime.Replica peer in _replicas.Where(other => other != replica))
             {
                 foreach (PeerChannel channel in Enum.GetValues<PeerChannel>())
                 {
@@ -86,9 +86,9 @@ internal sealed class InProcessCluster : IDisposable
         }
     }
 
-    private Node.Replica AwaitLeader()
+    private Node.Runtime.Replica AwaitLeader()
     {
-        Node.Replica? leader = null;
+        Node.Runtime.Replica? leader = null;
         bool found = SpinWait.SpinUntil(() => (leader = _replicas.FirstOrDefault(replica => replica.Status.Leader == replica.Status.Id)) is not null
             || _fatal is not null, 20_000);
         return found && leader is not null ? leader : throw new InvalidOperationException("No leader within 20 s.", _fatal);
