@@ -142,6 +142,8 @@ internal sealed class ContextFile
                 Directory.CreateDirectory(directory, OwnerOnly | UnixFileMode.UserExecute);
             }
 
+            IFileSystem files = LocalDisk.Open();
+
             // The file may be a link, into a directory of dotfiles for example.
             path = FileSystems.FollowLinks(path);
             string temporary = $"{path}.{Environment.ProcessId}.tmp";
@@ -157,7 +159,6 @@ internal sealed class ContextFile
                 _root.WriteTo(json);
             }
 
-            IFileSystem files = FileSystems.Default;
             using (IFile written = files.Open(temporary, FileOpenMode.ReadWrite))
             {
                 written.DataSync();

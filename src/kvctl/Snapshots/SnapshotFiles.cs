@@ -23,7 +23,7 @@ internal static class SnapshotFiles
 {
     public static int Inspect(Session session, string file) => WithFile(session, file, backup =>
     {
-        if (EmbeddedSnapshot.IsWrapperDamaged(FileSystems.Default, file))
+        if (EmbeddedSnapshot.IsWrapperDamaged(LocalDisk.Open(), file))
         {
             session.Note($"{file}: the part for etcd is damaged, so etcdctl cannot restore this file. kvctl snapshot restore still can");
             return ExitCode.CheckFailed;
@@ -41,7 +41,7 @@ internal static class SnapshotFiles
             long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
             NewCluster plan = NewCluster.Create(target.Name, target.Peer, (backup.Metadata.LastIncluded.Index, backup.Facts.Revision), nowMs, target.Bump)
                 ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
-            IFileSystem files = FileSystems.Default;
+            IFileSystem files = LocalDisk.Open();
             try
             {
                 plan.Write(files, target.Data, BackupFile.Load(files, file), backup.Metadata.LastIncluded.Term);
@@ -94,7 +94,7 @@ internal static class SnapshotFiles
 
         try
         {
-            return run(BackupFile.Check(FileSystems.Default, file));
+            return run(BackupFile.Check(LocalDisk.Open(), file));
         }
         catch (DataDirectoryException damaged)
         {

@@ -16,7 +16,7 @@ internal static class SnapshotSave
 
         // The temporary file needs a unique name, because another backup to the same file may be running.
         string temporary = $"{path}.{Path.GetRandomFileName()}.tmp";
-        IFileSystem files = FileSystems.Default;
+        IFileSystem files = LocalDisk.Open();
         using IFile written = Create(files, file, temporary);
         try
         {

@@ -82,8 +82,7 @@ internal static partial class SettingSources
         {
             string variable = (string)entry.Key;
             if (!variable.StartsWith(EnvironmentPrefix, StringComparison.Ordinal) || variable == FileSystems.EnvironmentVariable
-                || IsServiceLink(variable, (string?)entry.Value)
-                || variable == FileSystems.EnvironmentVariable)
+                || IsServiceLink(variable, (string?)entry.Value))
             {
                 continue;
             }
