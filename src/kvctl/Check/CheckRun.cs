@@ -6,7 +6,6 @@ using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
-using RaftStore.Verification.Operations;
 using Operation = RaftStore.Verification.Operations.Operation;
 
 namespace RaftStore.Kvctl.Check;

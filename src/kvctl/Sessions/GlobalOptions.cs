@@ -15,8 +15,8 @@ internal sealed class GlobalOptions
 
     private readonly Option<string?> _endpoints = new("--endpoints")
     {
-        Description = "Client addresses of one or more nodes, separated by commas. Default: KVCTL_ENDPOINTS, else the saved "
-            + "context in use, else 127.0.0.1 at ports 7401, 7402, 7403 and 7400.",
+        Description = "Client addresses of one or more nodes, separated by commas. Default: KVCTL_ENDPOINTS, else the current "
+            + "context, else 127.0.0.1 at ports 7401, 7402, 7403 and 7400.",
         HelpName = "URL,…",
         Recursive = true,
     };

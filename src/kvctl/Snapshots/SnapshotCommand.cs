@@ -1,6 +1,5 @@
 using System.CommandLine;
 using RaftStore.Kvctl.Sessions;
-using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Snapshots;
 

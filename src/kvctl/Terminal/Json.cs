@@ -5,7 +5,6 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using System.Text.Unicode;
-using RaftStore.Client;
 using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Terminal;
