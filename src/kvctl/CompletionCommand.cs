@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl;
 /// <see cref="Directive"/> and what is typed so far.</summary>
 internal static class CompletionCommand
 {
-    /// <summary>Instead of a command: prints the words that can follow.</summary>
+    /// <summary>The first argument of a completion request.</summary>
     public const string Directive = "[suggest]";
 
     private const string Bash = """
@@ -51,7 +51,7 @@ internal static class CompletionCommand
         return command;
     }
 
-    /// <summary>Prints what can follow, a word a line.</summary>
+    /// <summary>Prints the completions, one per line.</summary>
     /// <param name="typed">The line up to the cursor, with the program's name.</param>
     public static void Suggest(RootCommand root, string typed, CommandIo io)
     {

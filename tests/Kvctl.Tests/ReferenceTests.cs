@@ -74,7 +74,8 @@ public sealed class ReferenceTests
     }
 
     private static string Item(string name, string? description, object? defaultValue) => Words.Wrap(
-        $"- `{name}`: {Escaped(description!)}{(defaultValue is null or "" or bool ? "" : $" Default: `{defaultValue}`.")}", LineWidth - 2).Replace("\n", "\n  ") + "\n";
+        $"- `{name}`: {Escaped(description!)}{(defaultValue is null or "" or bool ? "" : $" Default: `{defaultValue}`.")}", LineWidth - 2)
+        .Replace("\n", "\n  ") + "\n";
 
     private static string Usage(Argument argument)
     {

@@ -100,5 +100,5 @@ internal sealed record SkippedMember(string Name, bool IsLearner)
 internal sealed record CheckMembers(IReadOnlyList<CheckNode> Nodes, IReadOnlyList<SkippedMember> Skipped);
 
 /// <summary>A fault and its time, in microseconds of the run.</summary>
-/// <param name="What">In words, such as "n1 | n2, n3".</param>
+/// <param name="What">The affected nodes, such as "n1 | n2, n3".</param>
 internal sealed record FaultSpan(FaultKind Kind, string What, long FromUs, long ToUs);

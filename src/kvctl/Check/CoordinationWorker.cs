@@ -116,7 +116,7 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
         /// <summary>The errors that mean <see cref="ExchangeOutcome.Gone"/>.</summary>
         public IReadOnlyList<string> GoneErrors { get; init; } = [];
 
-        /// <summary>Adds what the body of a success says.</summary>
+        /// <summary>Copies the fields of a successful response into the exchange.</summary>
         public Func<Exchange, JsonElement, Exchange> Read { get; init; } = (done, _) => done;
     }
 }

@@ -38,7 +38,7 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
         return new StateComparison(null, 0, new Dictionary<string, string>(), problem);
     }
 
-    /// <summary>The result if some members were not asked. Equality needs the hash of every voter.</summary>
+    /// <summary>The result if some members were skipped. Equality needs the hash of every voter.</summary>
     public StateComparison Without(IReadOnlyList<SkippedMember> skipped)
     {
         string[] voters = [.. skipped.Where(member => !member.IsLearner).Select(member => member.Name)];

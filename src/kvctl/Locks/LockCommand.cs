@@ -13,7 +13,7 @@ internal static class LockCommand
     /// <summary>Without --wait, the request is repeated after this time.</summary>
     private static readonly TimeSpan MaxWaitPerRequest = TimeSpan.FromHours(24);
 
-    /// <summary>After this time, a command says what it is waiting for.</summary>
+    /// <summary>After this time, the command prints what it is waiting for.</summary>
     private static readonly TimeSpan NoticeDelay = TimeSpan.FromSeconds(2);
 
     /// <summary>The errno for a file that does not exist.</summary>

@@ -18,7 +18,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access
     private Metadata _headers = access.Token is { } token ? new Metadata { { "token", token } } : [];
     private int _current;
 
-    /// <summary>Its addresses, for messages.</summary>
+    /// <summary>The endpoints, for messages.</summary>
     public string Name => string.Join(", ", endpoints.Select(endpoint => endpoint.Authority));
 
     /// <inheritdoc/>

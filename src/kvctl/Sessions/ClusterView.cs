@@ -208,7 +208,7 @@ internal sealed record ForeignNode(string Address, string ClusterId);
 /// <param name="IsFromLeader">Whether <paramref name="Member"/> comes from the leader. Only the leader knows the health of the others.</param>
 internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader)
 {
-    /// <summary>Its client address, without the scheme.</summary>
+    /// <summary>The client address, without the scheme.</summary>
     public string? Address => Endpoint?.Authority;
 
     /// <summary>The member's health, in a word or two.</summary>

@@ -11,13 +11,13 @@ internal static class Escape
     /// <summary>For a terminal: keeps newlines and tabs, and escapes all other control characters.</summary>
     public static string Terminal(ReadOnlySpan<byte> bytes) => Write(bytes, keepsLines: true);
 
-    /// <summary>The same for text from a server. Escaping twice changes nothing.</summary>
+    /// <summary>Escapes text for a terminal. Escaping twice changes nothing.</summary>
     public static string Terminal(string text) => Write(Encoding.UTF8.GetBytes(text), keepsLines: true);
 
     /// <summary>For one item per line: every control character and the backslash are escaped, so that no two values look alike.</summary>
     public static string Line(ReadOnlySpan<byte> bytes) => Write(bytes, keepsLines: false);
 
-    /// <summary>The same for text from a server.</summary>
+    /// <summary>Escapes text for one item per line.</summary>
     public static string Line(string text) => Write(Encoding.UTF8.GetBytes(text), keepsLines: false);
 
     private static string Write(ReadOnlySpan<byte> bytes, bool keepsLines)

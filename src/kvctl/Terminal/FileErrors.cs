@@ -2,7 +2,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Says in plain words why a file cannot be read or written.</summary>
+/// <summary>Explains why a file cannot be read or written.</summary>
 internal static class FileErrors
 {
     private const int NoEntry = 2;

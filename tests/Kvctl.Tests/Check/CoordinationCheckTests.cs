@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Tests.Check;
 
 public sealed class CoordinationCheckTests : IDisposable
 {
-    private static readonly string[] RuleViolations = ["lease 1 had only some of its keys", "session 2 did not apply each write once", "lock token 9 came back"];
+    private static readonly string[] Violations = ["lease 1 had only some of its keys", "session 2 did not apply each write once", "lock token 9 came back"];
 
     private readonly string _report = Path.Combine(Path.GetTempPath(), $"raftstore-check-{Guid.NewGuid():n}.html");
     private readonly TaskCompletionSource _allLiesTold = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -23,7 +23,7 @@ public sealed class CoordinationCheckTests : IDisposable
 
         foreach (string report in new[] { ran.Text, await File.ReadAllTextAsync(_report) })
         {
-            Assert.All([.. RuleViolations, "a lease, a session or a lock broke a rule", "lock grants"],
+            Assert.All([.. Violations, "a lease, a session or a lock broke a rule", "lock grants"],
                 (string words) => Assert.Contains(words, report, StringComparison.Ordinal));
         }
 
@@ -36,7 +36,7 @@ public sealed class CoordinationCheckTests : IDisposable
         JsonElement json = JsonElement.Parse((await RunAsync("-o", "json")).Text);
 
         Assert.Equal("coordination-wrong", json.GetProperty("verdict").GetString());
-        Assert.Equal(RuleViolations, json.GetProperty("violations").EnumerateArray().Select(one => one.GetProperty("text").GetString()!.Split(':')[0]).Distinct());
+        Assert.Equal(Violations, json.GetProperty("violations").EnumerateArray().Select(one => one.GetProperty("text").GetString()!.Split(':')[0]).Distinct());
         Assert.Equal(1, json.GetProperty("coordination").GetProperty("lockGrants").GetInt32());
     }
 
@@ -84,7 +84,7 @@ public sealed class CoordinationCheckTests : IDisposable
 
     private Reply Lie(string body)
     {
-        if (_lies.Add(body) && _lies.Count == RuleViolations.Length)
+        if (_lies.Add(body) && _lies.Count == Violations.Length)
         {
             _allLiesTold.SetResult();
         }

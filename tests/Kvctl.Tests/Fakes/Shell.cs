@@ -24,7 +24,8 @@ internal static class Shell
     public static async Task<Ran> RunUntilAsync(Uri[] endpoints, string said, params string[] args)
     {
         using var interrupt = new CancellationTokenSource();
-        return await RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, _ => null, new InterruptingWriter(said, interrupt), interrupt.Token);
+        return await RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, _ => null,
+            new InterruptingWriter(said, interrupt), interrupt.Token);
     }
 
     public static Task<Ran> RunAsync(string[] args, byte[] input, bool isTerminal, Func<string, string?> environment, CancellationToken interrupt = default) =>
