@@ -33,7 +33,17 @@ public sealed class RaftStoreServer : IAsyncDisposable
     {
         (_settings, _onFatal, _log) = (settings, onFatal, loggers.CreateLogger("RaftStore.Host"));
         _host = new NodeHost(settings, loggers, OnFatal) { Files = files, Tuning = tuning };
-        _app = ServerApp.Build(settings, _host, loggers);
+        try
+        {
+            _app = ServerApp.Build(settings, _host, loggers);
+        }
+        catch
+        {
+            // Stops the timers that reload the certificates.
+            _ = _host.StopAsync(TimeSpan.Zero);
+            throw;
+        }
+
         _host.Observer = Services.GetService<INodeObserver>();
         _node = Services.GetRequiredService<NodeService>();
     }

@@ -19,7 +19,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>What a node is doing.</summary>
-public enum NodePhase
+internal enum NodePhase
 {
     /// <summary>Starting, or waiting for the other initial members.</summary>
     Forming,

@@ -47,7 +47,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     public long SentBytes { get; private set; }
 
     /// <summary>Whether a permit would be free if the server had to wait for this client.</summary>
-    public bool HasRoom => _slowClients.HasRoom(Client);
+    public bool HasCapacity => _slowClients.HasCapacity(Client);
 
     /// <inheritdoc/>
     public override bool CanGetUnflushedBytes => _transport.Output.CanGetUnflushedBytes;
@@ -71,7 +71,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     /// <remarks>Not on this thread: the server holds a lock while it flushes.</remarks>
     public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
 
-    /// <summary>Gives the client <see cref="ClientSockets.ShortPatience"/> from now on. Not thread-safe.</summary>
+    /// <summary>Gives the client <see cref="ClientSockets.ShortStallTimeout"/> from now on. Not thread-safe.</summary>
     public void ShortenTimeout()
     {
         if (_hasShortTimeout || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)
@@ -82,7 +82,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
         _hasShortTimeout = true;
         try
         {
-            ClientSockets.SetPatience(feature.Socket, ClientSockets.ShortPatience);
+            ClientSockets.SetStallTimeout(feature.Socket, ClientSockets.ShortStallTimeout);
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {

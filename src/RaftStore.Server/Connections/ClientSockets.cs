@@ -11,10 +11,10 @@ internal static class ClientSockets
 {
     /// <summary>How long a client may read nothing while data waits for it. A client that reads a steady 10 kB/s frees its receive buffer, and so counts
     /// as reading, every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>The timeout while many responses are unread. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
-    public static readonly TimeSpan ShortPatience = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan ShortStallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How much unsent data the kernel buffers. Without a limit it takes 4 MiB per connection. With a larger limit, a slow reader counts as
     /// reading less often (every 22.8 s with 128 KiB).</summary>
@@ -29,22 +29,22 @@ internal static class ClientSockets
     public static Socket Listen(EndPoint endpoint)
     {
         Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
-        SetPatience(socket, Patience);
+        SetStallTimeout(socket, StallTimeout);
         Set(socket, TcpNotSentLowWater, MaxUnsentBytes);
         return socket;
     }
 
     /// <summary>Sets how long this request's client may stop reading.</summary>
-    public static void SetPatience(HttpContext context, TimeSpan timeout)
+    public static void SetStallTimeout(HttpContext context, TimeSpan timeout)
     {
         if (context.Features.Get<IConnectionSocketFeature>() is { } connection)
         {
-            SetPatience(connection.Socket, timeout);
+            SetStallTimeout(connection.Socket, timeout);
         }
     }
 
     /// <summary>Sets how long a client may stop reading.</summary>
-    public static void SetPatience(Socket socket, TimeSpan timeout) => Set(socket, TcpUserTimeout, (int)timeout.TotalMilliseconds);
+    public static void SetStallTimeout(Socket socket, TimeSpan timeout) => Set(socket, TcpUserTimeout, (int)timeout.TotalMilliseconds);
 
     private static void Set(Socket socket, int option, int value)
     {

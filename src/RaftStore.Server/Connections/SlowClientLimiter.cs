@@ -12,7 +12,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     /// on.</summary>
     private const int PermitBytes = 160 << 10;
 
-    /// <summary>While more connections than this wait, all of them get <see cref="ClientSockets.ShortPatience"/>.</summary>
+    /// <summary>While more connections than this wait, all of them get <see cref="ClientSockets.ShortStallTimeout"/>.</summary>
     private const int MaxWithLongTimeout = 16;
 
     private readonly Lock _gate = new();
@@ -29,7 +29,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     /// <returns>Null, or the refusal to return; the connection is closed after it.</returns>
     public static Problem? Check(HttpContext context)
     {
-        if (context.Features.Get<ClientOutput>() is not { HasRoom: false })
+        if (context.Features.Get<ClientOutput>() is not { HasCapacity: false })
         {
             return null;
         }
@@ -39,7 +39,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     }
 
     /// <summary>Whether this client has fewer permits than are left for all other clients.</summary>
-    public bool HasRoom(IPAddress client)
+    public bool HasCapacity(IPAddress client)
     {
         lock (_gate)
         {

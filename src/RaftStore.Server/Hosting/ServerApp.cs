@@ -66,39 +66,44 @@ internal static class ServerApp
             sockets.CreateBoundListenSocket = ClientSockets.Listen;
             sockets.MaxReadBufferSize = ReadAheadBytesFor(settings.MaxMemoryBytes);
 
-            // Requests run on the thread that completes the socket operation. No handler blocks, and no code of the embedding program runs there.
+            // Requests run on the thread that completes the socket operation. That is safe in any host, because no handler blocks.
             sockets.UnsafePreferInlineScheduling = true;
         });
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton(host);
         builder.Services.AddSingleton<IHostLifetime, EmbeddedLifetime>();
-        builder.Services.AddSingleton<ClientLimits>();
         builder.Services.AddSingleton<ClientConnections>();
-        builder.Services.AddSingleton<Permissions>();
-        builder.Services.AddSingleton<Passwords>();
-        builder.Services.AddSingleton<Authenticator>();
-        builder.Services.AddSingleton<NodeQuota>();
-        builder.Services.AddSingleton<NodeService>();
-        builder.Services.AddSingleton<KvService>();
-        builder.Services.AddSingleton<WatchService>();
-        builder.Services.AddSingleton<LeaseService>();
-        builder.Services.AddSingleton<LockService>();
-        builder.Services.AddSingleton<MemoryService>();
-        builder.Services.AddSingleton<MemberService>();
-        builder.Services.AddSingleton<AuthService>();
-        builder.Services.AddSingleton<BackupService>();
+        AddServices(builder.Services, settings, loggers);
         builder.Services.AddApi();
-        if (settings.Audit is { } audit)
-        {
-            builder.Services.AddSingleton(_ => new AuditLog(audit, settings.Name, loggers.CreateLogger("RaftStore.Audit")));
-        }
 
         // By then every request has its outcome. What is left are clients that do not finish sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
         app.UseApi();
         return app;
+    }
+
+    private static void AddServices(IServiceCollection services, ServerSettings settings, ILoggerFactory loggers)
+    {
+        services.AddSingleton<ClientLimits>();
+        services.AddSingleton<Permissions>();
+        services.AddSingleton<Passwords>();
+        services.AddSingleton<Authenticator>();
+        services.AddSingleton<NodeQuota>();
+        services.AddSingleton<NodeService>();
+        services.AddSingleton<KvService>();
+        services.AddSingleton<WatchService>();
+        services.AddSingleton<LeaseService>();
+        services.AddSingleton<LockService>();
+        services.AddSingleton<MemoryService>();
+        services.AddSingleton<MemberService>();
+        services.AddSingleton<AuthService>();
+        services.AddSingleton<BackupService>();
+        if (settings.Audit is { } audit)
+        {
+            services.AddSingleton(_ => new AuditLog(audit, settings.Name, loggers.CreateLogger("RaftStore.Audit")));
+        }
     }
 
     private static long ReadAheadBytesFor(long memoryBytes) => Math.Clamp(memoryBytes / 16 / UnfinishedRequests, MinReadAheadBytes, MaxReadAheadBytes);

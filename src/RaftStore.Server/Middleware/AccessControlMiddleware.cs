@@ -19,7 +19,7 @@ internal sealed class AccessControlMiddleware(
     protected override async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
     {
         (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, request);
-        if (!caller.IsKnown)
+        if (!caller.IsAuthenticated)
         {
             streams.Count(context);
         }
@@ -45,7 +45,7 @@ internal sealed class AccessControlMiddleware(
         request.Audit = new AuditEntry(log, ActionOf(context, request), caller.Name, caller.From?.ToString())
         {
             IsOfToken = permissions.Rules?.Find(caller.Account) is { IsToken: true },
-            MayBeFlood = rateLimited is not null || (!caller.IsKnown && permissions.Rules is { IsEnabled: true }),
+            MayBeFlood = rateLimited is not null || (!caller.IsAuthenticated && permissions.Rules is { IsEnabled: true }),
         };
         request.Audit.NoteAbout(caller.Claimed);
         if (caller.Refusal is { } refusal)
@@ -75,7 +75,7 @@ internal sealed class AccessControlMiddleware(
     /// <summary>An operator with the endpoint's admin permission is exempt, so that an overloaded cluster can still be managed.</summary>
     private bool IsRateLimited(ApiRequest request, in Caller caller)
     {
-        RequiredPermission exempt = (caller.IsKnown ? request.Route.RateLimitExemption : null)
+        RequiredPermission exempt = (caller.IsAuthenticated ? request.Route.RateLimitExemption : null)
             ?? (request.Permission & (RequiredPermission)AdminPermissions.All);
         return !request.Route.IsUnmetered && (exempt == RequiredPermission.None || permissions.Check(new ServiceCall(caller, exempt)) is not null);
     }

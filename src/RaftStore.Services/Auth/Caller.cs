@@ -27,7 +27,7 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     public Problem? Refusal { get; init; }
 
     /// <summary>True if the caller is authenticated.</summary>
-    public bool IsKnown => Account != 0;
+    public bool IsAuthenticated => Account != 0;
 
     /// <summary>True if the caller's token has expired since it was checked.</summary>
     public bool HasExpired => ExpiresMs > 0 && ExpiresMs <= TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
@@ -39,6 +39,6 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
 
     /// <summary>The caller's current permissions, for a stream that it opened earlier.</summary>
-    public AccountPermissions RightsBy(AuthView rules) =>
+    public AccountPermissions PermissionsBy(AuthView rules) =>
         HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
 }

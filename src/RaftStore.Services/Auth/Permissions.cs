@@ -57,7 +57,7 @@ internal sealed class Permissions(NodeHost host)
         AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
         if (!granted.IsAuthenticated)
         {
-            return call.Caller.IsKnown ? LoginEnded() : Refuse(isKnown: false);
+            return call.Caller.IsAuthenticated ? LoginEnded() : Refuse(isAuthenticated: false);
         }
 
         AdminPermissions missing = (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All) & ~granted.Admin;
@@ -66,7 +66,7 @@ internal sealed class Permissions(NodeHost host)
     }
 
     /// <inheritdoc cref="Outcomes.Denied"/>
-    public static Problem Refuse(bool isKnown) => Outcomes.Denied(isKnown);
+    public static Problem Refuse(bool isAuthenticated) => Outcomes.Denied(isAuthenticated);
 
     /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again when they get it.</summary>
     public static Problem LoginEnded()

@@ -13,7 +13,7 @@ namespace RaftStore.Services.Backup;
 internal sealed class BackupService(NodeHost host, Permissions permissions, ServerSettings settings)
 {
     /// <summary>How long a reader may stop reading. It is long, because the disk of a backup may hang and there are few of these streams.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>Snapshots sent at a time. Each keeps old versions in memory, and a processor busy with checksums.</summary>
     private const int MaxStreams = 2;

@@ -100,7 +100,7 @@ internal static class Outcomes
             result.Version == 0
                 ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."
                 : $"A comparison failed, and the failure branch was applied by revision {result.Revision}. The response was too long to keep. Read the keys."),
-        KvStatus.Forbidden or KvStatus.Unauthenticated => Denied(isKnown: result.Status == KvStatus.Forbidden),
+        KvStatus.Forbidden or KvStatus.Unauthenticated => Denied(isAuthenticated: result.Status == KvStatus.Forbidden),
         KvStatus.TooManyKeys => new Problem(ProblemType.Overloaded,
             "The cluster remembers as many of your idempotency keys as it can. Try again later, or write without a key."),
         _ => throw new ArgumentOutOfRangeException(nameof(result), result.Status, "Unknown command status."),
@@ -137,7 +137,7 @@ internal static class Outcomes
     };
 
     /// <summary>The error for a caller without the permission. It does not reveal whether the resource exists.</summary>
-    public static Problem Denied(bool isKnown) => isKnown
+    public static Problem Denied(bool isAuthenticated) => isAuthenticated
         ? new Problem(ProblemType.Forbidden, "You lack the permission for that. Ask a user with the permission 'auth' for a role that has it.")
         : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");
 }

@@ -264,7 +264,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.All, revision: 0));
         }
 
-        if (!call.Caller.IsKnown)
+        if (!call.Caller.IsAuthenticated)
         {
             return Replica.WriteAsync(guarded, DeadlineOf(call), resumeOn, call.WaitsForLeader);
         }

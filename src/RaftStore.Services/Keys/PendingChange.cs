@@ -1,4 +1,6 @@
 using System.Runtime.CompilerServices;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Errors;
@@ -37,4 +39,16 @@ internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem?
         /// <inheritdoc/>
         public void UnsafeOnCompleted(Action continuation) => written.UnsafeOnCompleted(continuation);
     }
+}
+
+/// <summary>The outcome of a write.</summary>
+/// <param name="Result">The store's response; empty if the write did not reach it.</param>
+/// <param name="Problem">Null if the write was applied. Otherwise why not; <see cref="ProblemType.LeavesOutcomeUnknown"/> says if it may have been.</param>
+internal readonly record struct ChangeOutcome(KvResult Result, Problem? Problem) : IDisposable
+{
+    /// <summary>Reads what the result has <see cref="KvResult.Deferred"/>; null if there is nothing of that kind.</summary>
+    public KvReader? Reader { get; init; }
+
+    /// <inheritdoc/>
+    public void Dispose() => Reader?.Dispose();
 }

@@ -46,9 +46,9 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
 
     private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {
-        AccountPermissions granted = caller.RightsBy(view.Table<AuthView>());
+        AccountPermissions granted = caller.PermissionsBy(view.Table<AuthView>());
         return !granted.IsAuthenticated ? Permissions.LoginEnded()
             : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
-            : lease.MayBeControlledBy(caller.Account, granted, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isKnown: true);
+            : lease.MayBeControlledBy(caller.Account, granted, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isAuthenticated: true);
     }
 }

@@ -1,5 +1,7 @@
+using System.Net;
 using System.Threading.RateLimiting;
 using RaftStore.Cluster.Settings;
+using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Limits;
@@ -116,4 +118,16 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
         {
         }
     }
+}
+
+/// <summary>The key of a per-client limit: an account, or the address of an unauthenticated client.</summary>
+/// <param name="Account">The number of the account; 0 for none.</param>
+/// <param name="Address">The address; null for an account, which may use several.</param>
+internal readonly record struct ClientId(long Account, IPAddress? Address)
+{
+    /// <summary>The client of a request.</summary>
+    public static ClientId Of(Caller caller) => caller.IsAuthenticated ? new ClientId(caller.Account, null) : OfAddress(caller.From);
+
+    /// <summary>A client of which only the address is known.</summary>
+    public static ClientId OfAddress(IPAddress? address) => new(0, address ?? IPAddress.None);
 }

@@ -70,7 +70,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             {
                 // The caller lost the permission while it waited.
                 await LeaveAsync(call, claim, new CancellationToken(canceled: true));
-                return (null, Permissions.Refuse(isKnown: true));
+                return (null, Permissions.Refuse(isAuthenticated: true));
             }
 
             if (waited is { } token)

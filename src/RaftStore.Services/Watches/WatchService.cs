@@ -29,7 +29,7 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
         }
 
         AuthView rules = view.Table<AuthView>();
-        AccountPermissions granted = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.RightsBy(rules);
+        AccountPermissions granted = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.PermissionsBy(rules);
         if (!view.MayRead(query.Keys) || !granted.IsAuthenticated)
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);

@@ -261,7 +261,7 @@ internal sealed class WatchStream : IDisposable
             return;
         }
 
-        AccountPermissions granted = _caller.RightsBy(rules);
+        AccountPermissions granted = _caller.PermissionsBy(rules);
         if (!granted.MayRead(Query.Keys))
         {
             throw new AccessDeniedException(granted.IsAuthenticated);

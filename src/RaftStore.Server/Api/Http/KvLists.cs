@@ -153,7 +153,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
             {
                 if (!store.MayStillRead(request.Call, items.Query.Range))
                 {
-                    WriteErrorLine(writer, Permissions.Refuse(isKnown: true));
+                    WriteErrorLine(writer, Permissions.Refuse(isAuthenticated: true));
                     break;
                 }
 

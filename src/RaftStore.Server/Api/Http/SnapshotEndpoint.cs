@@ -66,7 +66,7 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
             rate.MinDataRate = SlowestRate;
         }
 
-        ClientSockets.SetPatience(context, BackupService.Patience);
+        ClientSockets.SetStallTimeout(context, BackupService.StallTimeout);
         response.Headers.Connection = "close";
 
         PipeWriter writer = response.BodyWriter;

@@ -60,7 +60,7 @@ internal sealed class EtcdSnapshotService(NodeService node, BackupService backup
             for (int sent = 0; sent < piece.WrittenCount; sent += BlobBytes)
             {
                 ReadOnlyMemory<byte> blob = piece.WrittenMemory.Slice(sent, Math.Min(BlobBytes, piece.WrittenCount - sent));
-                cutOff.CancelAfter(BackupService.Patience);
+                cutOff.CancelAfter(BackupService.StallTimeout);
                 SnapshotResponse response = new() { Header = node.HeaderAt(captured.View.Revision), Blob = blob, Version = maintenance.ClusterVersion };
                 await responses.WriteAsync(response, cutOff.Token);
             }

@@ -39,7 +39,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
     private static string DefaultOwner(in ServiceCall call) => call.Guard?.OnceKey switch
     {
         null => "",
-        var key when call.Caller.IsKnown => $"{key} (account {call.Caller.Account})",
+        var key when call.Caller.IsAuthenticated => $"{key} (account {call.Caller.Account})",
         var key => key,
     };
 
