@@ -112,11 +112,12 @@ public sealed class RaftStoreServer : IAsyncDisposable
     }
 
     /// <summary>Transfers leadership, finishes the open requests, syncs the log and stops.</summary>
-    /// <returns><see cref="Completion"/>.</returns>
-    public Task StopAsync()
+    /// <param name="cancellationToken">Ends the wait, not the shutdown.</param>
+    /// <returns>A task that ends like <see cref="Completion"/>.</returns>
+    public Task StopAsync(CancellationToken cancellationToken = default)
     {
         _host.BeginShutdown();
-        return Completion;
+        return Completion.WaitAsync(cancellationToken);
     }
 
     /// <summary>Like <see cref="StopAsync"/>, but does not throw a fatal error again.</summary>

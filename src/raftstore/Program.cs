@@ -75,7 +75,7 @@ internal static partial class Program
                 server.ReloadCertificates();
             });
             _ = NotifyServiceManagerAsync(server, log);
-            stop.Token.Register(() => _ = server.StopAsync());
+            stop.Token.Register(() => _ = server.StopAsync(CancellationToken.None));
             await server.Completion;
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)

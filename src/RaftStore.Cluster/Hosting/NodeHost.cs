@@ -12,7 +12,6 @@ using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Roles;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 

@@ -1,7 +1,6 @@
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Node;
-using RaftStore.Node.Loop;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;

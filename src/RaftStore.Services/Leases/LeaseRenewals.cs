@@ -1,6 +1,5 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

@@ -6,7 +6,6 @@ using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
 using RaftStore.Kv.Reads;
 using RaftStore.Node;
-using RaftStore.Node.Loop;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;

@@ -9,7 +9,6 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Raft;
-using RaftStore.Raft.Roles;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
 using RaftStore.Services.Auth;

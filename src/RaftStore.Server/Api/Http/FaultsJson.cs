@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using System.Text;
 using System.Text.Json;
 using RaftStore.Cluster.Faults;
 using RaftStore.Node;

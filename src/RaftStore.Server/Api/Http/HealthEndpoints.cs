@@ -2,7 +2,6 @@ using System.Text;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
-using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 

@@ -2,7 +2,6 @@ using System.Text.Json;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
