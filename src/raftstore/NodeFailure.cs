@@ -4,7 +4,6 @@ using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
 using RaftStore.Raft;
-using RaftStore.Storage;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;

@@ -1,5 +1,4 @@
 using RaftStore.Raft;
-using RaftStore.Raft.Roles;
 
 namespace RaftStore.Cluster.Hosting;
 

@@ -1,11 +1,9 @@
 using System.Text;
-using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Net.Http.Headers;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;

@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Etcd;

@@ -9,7 +9,6 @@ using System.Text.RegularExpressions;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using RaftStore.Etcd;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Tests.Service;
 using RaftStore.Server.Tests.Support;
 

@@ -1,9 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Http;

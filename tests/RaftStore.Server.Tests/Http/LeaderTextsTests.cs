@@ -1,7 +1,6 @@
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Raft.Roles;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Tests.Http;

@@ -1,7 +1,6 @@
 using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json.Nodes;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 

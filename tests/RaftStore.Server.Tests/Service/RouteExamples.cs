@@ -5,7 +5,6 @@ using System.Net.Http.Headers;
 using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 

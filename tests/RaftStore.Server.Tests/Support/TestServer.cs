@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using RaftStore.Daemon;
 
 namespace RaftStore.Server.Tests.Support;
 

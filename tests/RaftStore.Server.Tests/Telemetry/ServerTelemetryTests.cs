@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using RaftStore.Etcd;
 using RaftStore.Server.Middleware;
-using RaftStore.Server.Tests.Etcd;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Telemetry;

@@ -3,7 +3,6 @@ using RaftStore.Kv;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
-using RaftStore.Services.Keys;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Tests.Watches;
