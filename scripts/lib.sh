@@ -45,6 +45,7 @@ with_test_total() {
   (cd "$REPO" && "$@" --logger "trx;LogFileName=${trx##*/}" --results-directory "${trx%/*}") || code=1
   if [[ -r $trx && $(grep '<Counters ' "$trx") =~ total=\"([0-9]+)\"\ executed=\"([0-9]+)\"\ passed=\"([0-9]+)\" ]]; then
     total=${BASH_REMATCH[1]} executed=${BASH_REMATCH[2]} passed=${BASH_REMATCH[3]}
+    sed -nE '/outcome="NotExecuted"/,/<\/UnitTestResult>/s/.*<Message>([^<]*).*/skipped: \1/p' "$trx" | sort | uniq -c
     echo "Slowest tests:"
     sed -nE 's/.*<UnitTestResult .* testName="([^"]*)".* duration="([0-9:]+)\.([0-9]).*/\2.\3  \1/p' "$trx" | sort -r | sed -n 1,10p
     for project in "$REPO"/tests/*.Tests/*.csproj; do

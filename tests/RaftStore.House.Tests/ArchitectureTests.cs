@@ -11,8 +11,10 @@ namespace RaftStore.House.Tests;
 /// <summary>The layers of the compiled product. Constants leave no trace in an assembly, so these rules do not see their use.</summary>
 public sealed class ArchitectureTests
 {
-    private const string AspNetCore = "Microsoft.AspNetCore.";
-    private const string NodeHost = "RaftStore.Cluster.Hosting.NodeHost";
+    /// <summary>Despite its namespace, the password hasher comes from Microsoft.Extensions.Identity.Core, which needs no ASP.NET Core.</summary>
+    private const string AspNetCore = @"Microsoft\.AspNetCore\.(?!Identity\.PasswordHasher)";
+
+    private const string NodeHost = @"RaftStore\.Cluster\.Hosting\.NodeHost\b";
 
     /// <summary>The simulator is a program too.</summary>
     private static readonly string[] Programs = ["raftstore", "kvctl", "RaftStore.Simulation"];
@@ -121,9 +123,9 @@ public sealed class ArchitectureTests
         return new GivenSlices(folders).Should().BeFreeOfCycles().Evaluate(architecture).Where(result => !result.Passed).Select(result => result.Description);
     }
 
-    /// <summary>The dependencies on types whose full name begins with <paramref name="prefix"/>.</summary>
-    private static IEnumerable<string> Uses(IEnumerable<IType> types, string prefix) => types.SelectMany(type => type.Dependencies)
-        .Where(dependency => dependency.Target.FullName.StartsWith(prefix, StringComparison.Ordinal))
+    /// <summary>The dependencies on types whose full name begins with a match of <paramref name="pattern"/>.</summary>
+    private static IEnumerable<string> Uses(IEnumerable<IType> types, string pattern) => types.SelectMany(type => type.Dependencies)
+        .Where(dependency => Regex.IsMatch(dependency.Target.FullName, "^" + pattern))
         .Select(dependency => $"{dependency.Origin.FullName} -> {dependency.Target.FullName}").Distinct();
 
     private static IEnumerable<string> ExitsAndSignals(IEnumerable<IType> types) => types.SelectMany(type => Enumerable.Concat(

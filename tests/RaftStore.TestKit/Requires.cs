@@ -23,9 +23,9 @@ public static class Requires
         try
         {
             using Process probe = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardError = true, RedirectStandardOutput = true })!;
-            string errors = probe.StandardError.ReadToEnd();
+            probe.StandardError.ReadToEnd();
             probe.WaitForExit();
-            Assert.SkipUnless(probe.ExitCode == 0, $"This test needs {what}, but {program} exited with {probe.ExitCode}: {errors.Split('\n')[0]}");
+            Assert.SkipUnless(probe.ExitCode == 0, $"This test needs {what}, but {program} exited with {probe.ExitCode}.");
         }
         catch (Win32Exception)
         {
