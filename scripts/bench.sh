@@ -44,7 +44,7 @@ while (($# > 0)); do
 done
 
 base_port=${BASE_PORT:-9700}
-[[ $base_port =~ ^$NUMBER$ ]] && ((base_port <= 65524)) || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65524."
+[[ $base_port =~ ^$NUMBER$ && $base_port -le 65524 ]] || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65524."
 server=${RAFTSTORE:-}
 [[ -z $server || (-f $server && -x $server) ]] || die "$USAGE" "RAFTSTORE=$server is not a program."
 
@@ -63,7 +63,7 @@ fi
 require_dotnet
 if [[ -z $server ]]; then
   ensure_product_built
-  server=$(readlink -f "$BUILD_DIR/current")/raftstore/raftstore.dll
+  server=$(current_build)/raftstore/raftstore.dll
 fi
 say "Building the benchmark …"
 project=$REPO/bench/RaftStore.VersusEtcd

@@ -39,8 +39,8 @@ kill_all() {
   rm -rf "$data"
 }
 
-# Asks a node. With TLS, the file has options for curl.
-ask() { # I PATH OPTION...
+# Sends a request to a node. With TLS, the file "curl" holds options for curl.
+request() { # I PATH OPTION...
   local tls scheme=http
   mapfile -t tls <"$data/curl"
   ((${#tls[@]} == 0)) || scheme=https
@@ -65,8 +65,11 @@ write_flags() { # I FLAG...
 wait_ready() { # I...
   local i tries=0
   for i; do
-    until ask "$i" /readyz -m1 >/dev/null; do
-      ((++tries < 600)) && kill -0 "$(cat "$data/$i.pid")" 2>/dev/null || { tail -5 "$data/$i.log" >&2; exit 1; }
+    until request "$i" /readyz -m1 >/dev/null; do
+      if ((++tries >= 600)) || ! kill -0 "$(cat "$data/$i.pid")" 2>/dev/null; then
+        tail -5 "$data/$i.log" >&2
+        exit 1
+      fi
       sleep 0.03
     done
   done
@@ -92,7 +95,7 @@ reset)
     snapshot-count=*) flags+=(--snapshot-log-size 64KiB) ;;
     experimental-snapshot-catchup-entries=*) flags+=(--kept-log-size 0) ;;
     experimental-watch-progress-notify-interval=*) flags+=(--etcd-progress-interval "${setting#*=}") ;;
-    # RaftStore is like this anyway: it answers pings however often they come.
+    # RaftStore is like this anyway: it accepts pings at any rate.
     grpc-keepalive-min-time=* | max-txn-ops=128) ;;
     *) exit 3 ;;
     esac
@@ -100,14 +103,14 @@ reset)
   kill_all
   mkdir -p "$data"
   printf '%s\n' "${curl[@]}" | sed '/^$/d' >"$data/curl"
-  founders=
-  for ((i = 0; i < count; i++)); do founders+=,m$i=$(peer "$i"); done
+  initial_cluster=
+  for ((i = 0; i < count; i++)); do initial_cluster+=,m$i=$(peer "$i"); done
   for ((i = 0; i < count; i++)); do
-    write_flags "$i" --cluster "${founders#,}" "${flags[@]}"
+    write_flags "$i" --cluster "${initial_cluster#,}" "${flags[@]}"
     launch "$i"
   done
   wait_ready $(seq 0 $((count - 1)))
-  ask 0 /v1/cluster/settings -X PATCH -H 'Content-Type: application/json' -d "{\"valueBytesMax\":$value}" --retry 5 >/dev/null
+  request 0 /v1/cluster/settings -X PATCH -H 'Content-Type: application/json' -d "{\"valueBytesMax\":$value}" --retry 5 >/dev/null
   for ((i = 0; i < count; i++)); do client "$i"; done
   ;;
 stop) kill_member "$2" ;;
@@ -128,7 +131,7 @@ join)
   ;;
 cut | mend)
   [[ $1 == cut ]] && drop=true || drop=false
-  ask "$2" /v1/faults -H 'Content-Type: application/json' -d "{\"to\":[\"m$3\"],\"from\":[\"m$3\"],\"drop\":$drop}" >/dev/null
+  request "$2" /v1/faults -H 'Content-Type: application/json' -d "{\"to\":[\"m$3\"],\"from\":[\"m$3\"],\"drop\":$drop}" >/dev/null
   ;;
 down) kill_all ;;
 *)

@@ -57,7 +57,7 @@ install_etcd() {
 
 if ! has_current_etcd; then
   say "Installing etcd …"
-  install_etcd && has_current_etcd || die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
+  { install_etcd && has_current_etcd; } || die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
 fi
 
 if [[ $* == *Kubernetes* ]] && ! { has kubeadm && has kube-apiserver && has kube-controller-manager; }; then

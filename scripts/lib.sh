@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Shared by the other scripts; not run by itself. Sets REPO, and builds the
-# product only if a source changed.
+# product only if a source changed. Must also run on macOS: bash 3.2, BSD tools.
 
 REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 BUILD_DIR="$REPO/.build"
@@ -72,14 +72,18 @@ check_format() {
 
 # A checksum of the names, sizes and modification times of all sources, so a removed file changes it too.
 source_fingerprint() {
+  local print=(-printf '%p %s %T@\n')
+  [[ $OSTYPE != darwin* ]] || print=(-exec /usr/bin/stat -f '%N %z %Fm' {} +)
   find "$REPO/src" "$REPO/Directory.Build.props" "$REPO/Directory.Packages.props" "$REPO/global.json" "$REPO/RaftStore.Product.slnf" \
-    \( -name bin -o -name obj \) -prune -o -type f -printf '%p %s %T@\n' | cksum
+    \( -name bin -o -name obj \) -prune -o -type f "${print[@]}" | cksum
 }
 
-build_is_current() {
-  local built
-  [[ -r $BUILD_DIR/current/fingerprint ]] && built=$(<"$BUILD_DIR/current/fingerprint") && [[ $built == "$1" ]]
-}
+has_build() { [[ -r $BUILD_DIR/current/sources.cksum ]]; }
+
+build_is_current() { has_build && [[ $(<"$BUILD_DIR/current/sources.cksum") == "$1" ]]; }
+
+# Prints the resolved directory of the current build. A later build does not change what is in it.
+current_build() { (cd "$BUILD_DIR/current" && pwd -P); }
 
 # Runs a command under a lock that ends with this process. Without flock, a directory is the lock, and the pid in it shows
 # whether its owner is still alive.
@@ -103,7 +107,7 @@ with_build_lock() {
       sleep 0.2
     fi
   done
-  echo "$BASHPID" >"$BUILD_DIR/lock.d/pid"
+  echo "$$" >"$BUILD_DIR/lock.d/pid"
   local code=0
   ("$@") || code=$?
   rm -rf "$BUILD_DIR/lock.d"
@@ -137,21 +141,19 @@ build_product_locked() {
   mkdir -p "$BUILD_DIR/$generation"
   cp -R "$REPO/src/raftstore/bin/Release/net10.0" "$BUILD_DIR/$generation/raftstore"
   cp -R "$REPO/src/kvctl/bin/Release/net10.0" "$BUILD_DIR/$generation/kvctl"
-  printf '%s' "$fingerprint" >"$BUILD_DIR/$generation/fingerprint"
-  ln -sfn "$generation" "$BUILD_DIR/next"
-  mv -T "$BUILD_DIR/next" "$BUILD_DIR/current"
+  printf '%s' "$fingerprint" >"$BUILD_DIR/$generation/sources.cksum"
+  ln -sfn "$generation" "$BUILD_DIR/current"
   remove_old_builds
   say "Built in $((SECONDS - started)) s."
 }
 
 # Keeps the three newest builds, and older ones that are still in use.
 remove_old_builds() {
-  local old
-  while IFS= read -r old; do
-    if ! cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\0' '\n' | grep -qF "$BUILD_DIR/$old/"; then
-      rm -rf "${BUILD_DIR:?}/$old"
-    fi
-  done < <(find "$BUILD_DIR" -mindepth 1 -maxdepth 1 -type d -name '20*-*-*' -printf '%f\n' | sort -r | tail -n +4)
+  local builds=("$BUILD_DIR"/20*-*-*/) commands i
+  commands=$(ps -A -ww -o args= 2>/dev/null || cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\0' ' ' || true)
+  for ((i = 0; i < ${#builds[@]} - 3; i++)); do
+    [[ $commands == *"${builds[i]}"* ]] || rm -rf "${builds[i]}"
+  done
 }
 
 # Afterwards $BUILD_DIR/current/{raftstore,kvctl} are built from the current sources.
@@ -160,10 +162,8 @@ ensure_product_built() {
   build_is_current "$(source_fingerprint)" || with_build_lock build_product_locked
 }
 
-# Replaces this process with a program of the current build. The path is resolved, so that a later build does not affect it.
+# Replaces this process with a program of the current build. KVCTL_CHECKOUT tells "kvctl cluster" where .cluster is.
 exec_product() {
-  local name=$1 directory
-  shift
-  directory=$(readlink -f "$BUILD_DIR/current")
-  exec dotnet "$directory/$name/$name.dll" "$@"
+  require_dotnet
+  KVCTL_CHECKOUT=$REPO exec dotnet "$(current_build)/$1/$1.dll" "${@:2}"
 }

@@ -6,14 +6,14 @@
 #   scripts/netns-cluster.sh VERB
 #
 #   up [3|5]           builds if needed, creates the networks, starts the nodes
-#                      and waits until they serve
+#                      and waits until they are healthy
 #   kvctl ARGUMENT...  runs kvctl where it can reach all nodes
 #   status             shows the processes, the filters and the members
 #   kill, stop, start, pause or resume I
 #                      does that to node I, like scripts/cluster.sh
-#   partition 1,2 3    cuts groups of nodes from each other; a node in no group
-#                      still reaches all
-#   isolate I          cuts node I from all others
+#   partition 1,2 3    partitions the nodes into groups; a node in no group still
+#                      reaches all
+#   isolate I          cuts node I off from all others
 #   oneway I J         drops every packet from node I to node J
 #   loss PERCENT [I..] drops that share of the packets that these nodes, or all,
 #                      get from others
@@ -38,8 +38,6 @@ conf="$data_dir/cluster.conf"
 size=0
 self="${DATA_DIR:+DATA_DIR=$DATA_DIR }${NETNS:+NETNS=$NETNS }scripts/netns-cluster.sh"
 
-source "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
-
 load_conf() {
   [[ -r $conf ]] || return 1
   read -r size <"$conf" || true
@@ -50,16 +48,16 @@ require_cluster() { load_conf || die "$USAGE" "There is no cluster in $data_dir;
 
 # ---- Networks -----------------------------------------------------------------------------------------------------------
 
-space() { echo "$prefix-n$1"; }
+namespace() { echo "$prefix-n$1"; }
 address() { echo "$NETWORK.$1"; }
-has_space() { ip netns list | grep -q "^$1\\( \\|\$\\)"; }
+has_namespace() { ip netns list | grep -q "^$1\\( \\|\$\\)"; }
 
 # Two checkouts can use the same names, so the first namespace is marked with the directory of its cluster.
-are_networks_foreign() { has_space "$hub" && [[ $(ip -n "$hub" link show lo) != *" alias $data_dir" ]]; }
+are_networks_foreign() { has_namespace "$hub" && [[ $(ip -n "$hub" link show lo) != *" alias $data_dir" ]]; }
 
 # The bridge has its own namespace, so the machine's own network does not change. kvctl runs there.
 make_hub() {
-  has_space "$hub" && return 0
+  has_namespace "$hub" && return 0
   ip netns add "$hub"
   ip -n "$hub" link set lo up alias "$data_dir"
   ip -n "$hub" link add bridge type bridge
@@ -69,8 +67,8 @@ make_hub() {
 
 make_network() {
   local here
-  here=$(space "$1")
-  has_space "$here" && return 0
+  here=$(namespace "$1")
+  has_namespace "$here" && return 0
   ip netns add "$here"
   ip -n "$here" link set lo up
   ip -n "$here" link add eth0 type veth peer name "to-n$1" netns "$hub"
@@ -83,15 +81,15 @@ remove_networks() {
   ! are_networks_foreign || return 0
   local i
   for ((i = 1; i <= size; i++)); do
-    if has_space "$(space "$i")"; then ip netns delete "$(space "$i")"; fi
+    if has_namespace "$(namespace "$i")"; then ip netns delete "$(namespace "$i")"; fi
   done
-  if has_space "$hub"; then ip netns delete "$hub"; fi
+  if has_namespace "$hub"; then ip netns delete "$hub"; fi
 }
 
 # Adds the rule $3... to chain $2 of node $1: "input" drops everything from a node, "loss" a share of it.
 filter() {
   local here chain=$2
-  here=$(space "$1")
+  here=$(namespace "$1")
   shift 2
   ip netns exec "$here" nft -f - <<RULES
 add table inet $TABLE
@@ -106,36 +104,57 @@ cut() { filter "$2" input ip saddr "$(address "$1")" drop; }
 
 # ---- Nodes --------------------------------------------------------------------------------------------------------------
 
-endpoints() {
-  local i list=()
-  for i in $(all_nodes); do list+=("http://$(address "$i"):$CLIENT_PORT"); done
-  (
-    IFS=,
-    echo "${list[*]}"
-  )
+all_nodes() { seq "$size"; }
+pid_file() { echo "$data_dir/run/n$1.pid"; }
+log_file() { echo "$data_dir/logs/n$1.log"; }
+endpoints() { all_nodes | sed "s|.*|http://$NETWORK.&:$CLIENT_PORT|" | paste -sd , -; }
+initial_cluster() { all_nodes | sed "s|.*|n&=$NETWORK.&:$PEER_PORT|" | paste -sd , -; }
+
+# Prints the state letter and the start time of a process; see proc(5). The start time shows whether a pid has been reused.
+process_facts() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | awk '{ print $1, $20 }'; }
+
+# Sets pid and state ("running", "paused" or "stopped") of node $1.
+inspect() {
+  local recorded facts
+  if read -r pid recorded 2>/dev/null <"$(pid_file "$1")" && facts=$(process_facts "$pid") && [[ $facts == [!ZX]" $recorded" ]]; then
+    if [[ $facts == [Tt]* ]]; then state=paused; else state=running; fi
+  else
+    pid=0 state=stopped
+  fi
 }
 
-founders() {
-  local i list=()
-  for i in $(all_nodes); do list+=("n$i=$(address "$i"):$PEER_PORT"); done
-  (
-    IFS=,
-    echo "${list[*]}"
-  )
+# Sends signal $1 to the nodes $2... and waits until they have exited. Kills those that take more than 20 s.
+stop_nodes() {
+  local i deadline=$((SECONDS + 20))
+  for i in "${@:2}"; do
+    inspect "$i"
+    [[ $state == stopped ]] || kill "-$1" "$pid"
+    [[ $state != paused ]] || kill -CONT "$pid" 2>/dev/null || true
+  done
+  for i in "${@:2}"; do
+    while inspect "$i" && [[ $state != stopped ]]; do
+      if ((SECONDS >= deadline)); then
+        say "n$i did not end within 20 s: killing it."
+        kill -KILL "$pid"
+      fi
+      sleep 0.1
+    done
+    rm -f "$(pid_file "$i")"
+  done
 }
 
 start_node() {
   local i=$1 directory facts
-  look_at "$i"
+  inspect "$i"
   [[ $state == stopped ]] || return 0
   mkdir -p "$data_dir/run" "$data_dir/logs"
-  directory=$(readlink -f "$BUILD_DIR/current")
+  directory=$(current_build)
   # Until the node has its own session, closing the terminal must not end it.
   trap '' HUP
-  setsid ip netns exec "$(space "$i")" dotnet "$directory/raftstore/raftstore.dll" \
+  setsid ip netns exec "$(namespace "$i")" dotnet "$directory/raftstore/raftstore.dll" \
     --name "n$i" --data "$data_dir/n$i" --insecure --enable-fault-injection \
     --listen "http://$(address "$i"):$CLIENT_PORT" --peer-listen "$(address "$i"):$PEER_PORT" \
-    --cluster "$(founders)" </dev/null >>"$(log_file "$i")" 2>&1 9>&- &
+    --cluster "$(initial_cluster)" </dev/null >>"$(log_file "$i")" 2>&1 9>&- &
   pid=$!
   trap - HUP
   facts=$(process_facts "$pid") || die 1 "n$i ended at once; see $(log_file "$i")"
@@ -144,11 +163,11 @@ start_node() {
 
 kvctl_there() { ip netns exec "$hub" env KVCTL_ENDPOINTS="$(endpoints)" "$REPO/scripts/kvctl" "$@"; }
 
-await_serving() {
+wait_until_healthy() {
   local deadline=$((SECONDS + 90)) i
   until kvctl_there --timeout 2s status -o json 2>/dev/null | tr '{' '\n' | grep -c '"health":"healthy"' | grep -qx "$size"; do
     for i in $(all_nodes); do
-      look_at "$i"
+      inspect "$i"
       if [[ $state == stopped ]]; then
         tail -n 5 "$(log_file "$i")" >&2 || true
         die 1 "n$i did not start; its last lines are above, the rest is in $(log_file "$i")"
@@ -191,7 +210,7 @@ undo_up() {
   ((code == 0)) && return 0
   say "up failed; stopping the nodes and removing the networks …"
   # shellcheck disable=SC2046 # numbers
-  stop_nodes $(all_nodes)
+  stop_nodes TERM $(all_nodes)
   remove_networks
   exit "$code"
 }
@@ -205,7 +224,9 @@ verb_up() {
     [[ ! -d $data_dir || -z $(ls -A "$data_dir") ]] || die "$USAGE" "$data_dir holds files that this script did not make: set DATA_DIR to another directory."
     size=$wanted
   fi
-  make_data_dir
+  if ! mkdir -p "$data_dir" 2>/dev/null || [[ ! -w $data_dir ]]; then
+    die "$USAGE" "Cannot write to $data_dir: set DATA_DIR to another directory."
+  fi
   ensure_product_built
   echo "$size" >"$conf"
   trap undo_up EXIT
@@ -213,7 +234,7 @@ verb_up() {
   make_hub
   for i in $(all_nodes); do make_network "$i"; done
   for i in $(all_nodes); do start_node "$i"; done
-  await_serving
+  wait_until_healthy
   trap - EXIT
   kvctl_there status || true
   cat <<TRY
@@ -229,7 +250,7 @@ verb_status() {
   local i
   printf '%-5s %-8s %-8s %s\n' NODE PROCESS PID FILTERS
   for i in $(all_nodes); do
-    look_at "$i"
+    inspect "$i"
     printf '%-5s %-8s %-8s %s\n' "n$i" "$state" "${pid/#0/-}" "$(filters_of "$i")"
   done
   echo
@@ -238,22 +259,21 @@ verb_status() {
 
 filters_of() {
   local rules delays
-  rules=$(ip netns exec "$(space "$1")" nft list ruleset 2>/dev/null | grep -E ' drop$' | sed 's/^[[:space:]]*//' | paste -sd ';' -)
-  delays=$(ip netns exec "$(space "$1")" tc qdisc show dev eth0 2>/dev/null | grep -o 'netem.*' || true)
+  rules=$(ip netns exec "$(namespace "$1")" nft list ruleset 2>/dev/null | grep -E ' drop$' | sed 's/^[[:space:]]*//' | paste -sd ';' -)
+  delays=$(ip netns exec "$(namespace "$1")" tc qdisc show dev eth0 2>/dev/null | grep -o 'netem.*' || true)
   echo "${rules:-none}${delays:+; $delays}"
 }
 
 verb_kill() {
   parse_node "${1:-}"
-  look_at "$node"
+  inspect "$node"
   [[ $state != stopped ]] || die 1 "n$node is not running."
-  kill -KILL "$pid"
-  await_end 5 "$node"
+  stop_nodes KILL "$node"
 }
 
 verb_stop() {
   parse_node "${1:-}"
-  stop_nodes "$node"
+  stop_nodes TERM "$node"
 }
 
 verb_start() {
@@ -264,14 +284,14 @@ verb_start() {
 
 verb_pause() {
   parse_node "${1:-}"
-  look_at "$node"
+  inspect "$node"
   [[ $state != stopped ]] || die 1 "n$node is not running."
   kill -STOP "$pid"
 }
 
 verb_resume() {
   parse_node "${1:-}"
-  look_at "$node"
+  inspect "$node"
   [[ $state != stopped ]] || die 1 "n$node is not running."
   kill -CONT "$pid"
 }
@@ -325,7 +345,7 @@ verb_loss() {
   parse_nodes "$@"
   for i in "${nodes[@]}"; do
     # A new share replaces the old one.
-    ip netns exec "$(space "$i")" nft flush chain inet "$TABLE" loss 2>/dev/null || true
+    ip netns exec "$(namespace "$i")" nft flush chain inet "$TABLE" loss 2>/dev/null || true
     for j in $(all_nodes); do
       ((i == j)) || filter "$i" loss ip saddr "$(address "$j")" numgen random mod 100 '<' "$percent" drop
     done
@@ -339,7 +359,7 @@ verb_delay() {
   shift
   parse_nodes "$@"
   for i in "${nodes[@]}"; do
-    ip netns exec "$(space "$i")" tc qdisc replace dev eth0 root netem delay "${ms}ms" 2>/dev/null ||
+    ip netns exec "$(namespace "$i")" tc qdisc replace dev eth0 root netem delay "${ms}ms" 2>/dev/null ||
       die 1 "This kernel cannot delay packets (it has no netem). To delay messages instead:  $self kvctl chaos delay ${ms}ms"
   done
 }
@@ -347,8 +367,8 @@ verb_delay() {
 verb_heal() {
   local i
   for i in $(all_nodes); do
-    ip netns exec "$(space "$i")" nft delete table inet "$TABLE" 2>/dev/null || true
-    ip netns exec "$(space "$i")" tc qdisc delete dev eth0 root 2>/dev/null || true
+    ip netns exec "$(namespace "$i")" nft delete table inet "$TABLE" 2>/dev/null || true
+    ip netns exec "$(namespace "$i")" tc qdisc delete dev eth0 root 2>/dev/null || true
   done
   echo "All faults are ended."
 }
@@ -360,7 +380,7 @@ verb_kvctl() {
 
 verb_down() {
   # shellcheck disable=SC2046 # numbers
-  stop_nodes $(all_nodes)
+  stop_nodes TERM $(all_nodes)
   remove_networks
 }
 

@@ -1,0 +1,105 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Runtime.InteropServices;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.LocalCluster;
+
+/// <summary>Runs another kvctl command in this process, and returns its exit code.</summary>
+internal delegate Task<int> KvctlRunner(string[] args, CommandIo io, CancellationToken cancellationToken);
+
+/// <summary>A command of <c>kvctl cluster</c> failed. The message says why, and what to do.</summary>
+internal sealed class ClusterException(string message, int code = 1) : Exception(message)
+{
+    /// <summary>The exit code: 2 if the command was refused before it did anything, else 1.</summary>
+    public int Code => code;
+}
+
+/// <summary><c>cluster</c>: runs a cluster on this machine. <c>scripts/cluster.sh</c> builds the programs and then calls this.</summary>
+internal static class ClusterCommand
+{
+    private const int InterruptedCode = 130;
+    private const int TerminatedCode = 143;
+
+    private const string Help = "Runs a cluster on this machine, for trying things out. It only ever stops processes that it started.\n\n"
+        + "DATA_DIR (.cluster) holds data and logs. Node I serves clients on BASE_PORT+I and peers on BASE_PORT+100+I; the default is 7400. RAFTSTORE "
+        + "names the server program; the default is the one beside kvctl, else the one on the PATH. The global options do not apply: with authentication "
+        + "on, use kvctl login or KVCTL_TOKEN.\n\nExit codes: 0 ok, 1 failed, 2 wrong usage; a command that ends with a kvctl command has its exit code.";
+
+    public static Command Create(CommandIo io, KvctlRunner kvctl)
+    {
+        var size = new Argument<string?>("SIZE") { Description = "3 (the default) or 5. A cluster of three grows to five.", Arity = ArgumentArity.ZeroOrOne };
+        var tls = new Option<bool>("--tls") { Description = "Creates certificates for a new cluster, which then uses only TLS." };
+        var node = new Argument<string?>("NODE") { Description = "A number (1), a name (n1), or leader.", Arity = ArgumentArity.ZeroOrOne };
+        var groups = new Argument<string[]>("GROUP") { Description = "Nodes, separated by commas, such as 1,2." };
+        var follow = new Option<bool>("-f") { Description = "Follows the log." };
+
+        Command Verb(Command command, Func<ClusterManager, ParseResult, Task> run)
+        {
+            command.SetAction((parsed, cancellationToken) => RunAsync(parsed, io, kvctl, run, cancellationToken));
+            return command;
+        }
+
+        Command NodeVerb(string name, string description, Func<ClusterManager, int, Task> run) =>
+            Verb(new(name, description) { node }, async (cluster, parsed) => await run(cluster, await cluster.ResolveAsync(parsed.GetValue(node))));
+
+        return new Command("cluster", Help)
+        {
+            Verb(new("up", "Starts the nodes that do not run, and waits until all are ready.") { size, tls },
+                (cluster, parsed) => cluster.UpAsync(parsed.GetValue(size), parsed.GetValue(tls))),
+            Verb(new("down", "Stops every node. The data stays."), (cluster, _) => cluster.DownAsync()),
+            Verb(new("status", "Shows the processes and the members."), (cluster, _) => cluster.StatusAsync()),
+            NodeVerb("kill", "Kills a node (SIGKILL), like a crash.", (cluster, number) => cluster.KillAsync(number)),
+            NodeVerb("stop", "Shuts a node down gracefully (SIGTERM). Not on Windows.", (cluster, number) => cluster.StopAsync(number)),
+            NodeVerb("start", "Starts a node again.", (cluster, number) => cluster.StartAsync(number)),
+            NodeVerb("pause", "Freezes a node (SIGSTOP), like a machine that hangs. Not on Windows.", (cluster, number) => cluster.PauseAsync(number)),
+            NodeVerb("resume", "Resumes a paused node (SIGCONT).", (cluster, number) => cluster.ResumeAsync(number)),
+            Verb(new("partition", "Partitions the nodes into groups. A node in no group still reaches all.") { groups },
+                (cluster, parsed) => cluster.ChaosAsync(["partition", .. parsed.GetValue(groups) ?? []])),
+            NodeVerb("isolate", "Cuts a node off from all others.", (cluster, number) => cluster.ChaosAsync("isolate", $"n{number}")),
+            Verb(new("heal", "Ends all partitions and other faults."), (cluster, _) => cluster.ChaosAsync("heal")),
+            Verb(new("add", "Adds a node, which becomes a voter once it has caught up."), (cluster, _) => cluster.AddAsync()),
+            NodeVerb("remove", "Removes a node from the cluster, and deletes its data.", (cluster, number) => cluster.RemoveAsync(number)),
+            NodeVerb("replace", "Replaces a node with an empty one. The old data is deleted once the new node is a voter.",
+                (cluster, number) => cluster.ReplaceAsync(number)),
+            Verb(new("logs", "Shows the end of a node's log.") { node, follow },
+                async (cluster, parsed) => await cluster.LogsAsync(await cluster.ResolveAsync(parsed.GetValue(node)), parsed.GetValue(follow))),
+            Verb(new("wipe", "Stops every node, and deletes the cluster's data and logs."), (cluster, _) => cluster.WipeAsync()),
+        };
+    }
+
+    private static async Task<int> RunAsync(
+        ParseResult parsed, CommandIo io, KvctlRunner kvctl, Func<ClusterManager, ParseResult, Task> run, CancellationToken cancellationToken)
+    {
+        // System.CommandLine waits for an interrupted action only once that has returned its task.
+        await Task.Yield();
+        int signalCode = InterruptedCode;
+        using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => signalCode = TerminatedCode);
+        var cluster = new ClusterManager(io, kvctl, cancellationToken);
+        try
+        {
+            if (parsed.Tokens.FirstOrDefault(token => token is { Type: TokenType.Option, Value: not ("--tls" or "-f") }) is { } option)
+            {
+                throw new ClusterException($"{option.Value} does not apply to a local cluster; see kvctl cluster --help.", ExitCode.Usage);
+            }
+
+            await run(cluster, parsed);
+            return ExitCode.Ok;
+        }
+        catch (OperationCanceledException)
+        {
+            await cluster.AbortUpAsync(isInterrupted: true);
+            return signalCode;
+        }
+        catch (Exception e) when (e is ClusterException or UsageException or IOException or UnauthorizedAccessException)
+        {
+            if (e.Message.Length > 0)
+            {
+                io.Error.WriteLine(e.Message);
+            }
+
+            await cluster.AbortUpAsync(isInterrupted: false);
+            return (e as ClusterException)?.Code ?? 1;
+        }
+    }
+}

@@ -1,0 +1,166 @@
+using System.Globalization;
+using System.Text;
+using System.Text.RegularExpressions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.LocalCluster;
+
+/// <summary>The files and addresses of a local cluster. Nodes are numbered from 1.</summary>
+/// <remarks><code>
+/// cluster.conf     the highest node number, the base port, the number of initial members
+/// nI/              a node's data; nI.replaced/ while it is being replaced
+/// logs/nI.log
+/// run/formed       the cluster has been bootstrapped
+/// run/nI.pid       also nI.removed, nI.joins (it replaces a node) and nI.token (to join with)
+/// tls/             certificates; if it exists, the cluster uses only TLS
+/// </code></remarks>
+internal sealed partial class ClusterDirectory(string root)
+{
+    public const int DefaultBasePort = 7400;
+
+    /// <summary>Enough for the 200 lines that <c>logs</c> shows.</summary>
+    private const int MaxTailBytes = 1 << 20;
+
+    public string Root => root;
+
+    /// <summary>The highest number that a node has had.</summary>
+    public int Size { get; set; }
+
+    public int BasePort { get; set; }
+
+    /// <summary>How many nodes bootstrapped the cluster. The others joined it.</summary>
+    public int InitialSize { get; set; }
+
+    public string ConfigFile => Path.Combine(root, "cluster.conf");
+
+    public string TlsDirectory => Path.Combine(root, "tls");
+
+    public string? CaFile => Directory.Exists(TlsDirectory) ? Path.Combine(TlsDirectory, "ca.crt") : null;
+
+    public bool IsBootstrapped => File.Exists(Path.Combine(root, "run", "formed"));
+
+    /// <summary>The numbers of the nodes that have not been removed.</summary>
+    public int[] Nodes => [.. Enumerable.Range(1, Size).Where(node => !File.Exists(RunFile(node, "removed")))];
+
+    public string Endpoints => string.Join(',', Nodes.Select(ClientUrl));
+
+    /// <summary>True if only a failed first start has been here: no node runs, and none has data to lose.</summary>
+    public bool IsLeftover => !IsBootstrapped && Nodes.All(node => Find(node) is null)
+        && !Enumerable.Range(1, Size).Select(node => Path.Combine(Data(node), "identity.json"))
+            .Any(identity => File.Exists(identity) && FormedState().IsMatch(File.ReadAllText(identity)));
+
+    public string Data(int node) => Path.Combine(root, $"n{node}");
+
+    public string Log(int node) => Path.Combine(root, "logs", $"n{node}.log");
+
+    public string RunFile(int node, string extension) => Path.Combine(root, "run", $"n{node}.{extension}");
+
+    public int ClientPort(int node) => BasePort + node;
+
+    public int PeerPort(int node) => BasePort + 100 + node;
+
+    public string ClientUrl(int node) => $"{(CaFile is null ? "http" : "https")}://127.0.0.1:{ClientPort(node)}";
+
+    public string PeerAddress(int node) => $"127.0.0.1:{PeerPort(node)}";
+
+    /// <summary>Returns the node's process; null if it is stopped.</summary>
+    public NodeProcess? Find(int node) => NodeProcess.Find(RunFile(node, "pid"));
+
+    /// <summary>Reads <c>cluster.conf</c>. Returns false if there is none.</summary>
+    public bool TryLoad()
+    {
+        if (!File.Exists(ConfigFile))
+        {
+            return false;
+        }
+
+        if (ConfigLine().Match(File.ReadAllText(ConfigFile)) is not { Success: true, Groups: var fields })
+        {
+            throw new ClusterException($"{ConfigFile} is damaged; remove {root} to start again.", ExitCode.Usage);
+        }
+
+        int Field(int index) => int.Parse(fields[index].ValueSpan, CultureInfo.InvariantCulture);
+        (Size, BasePort, InitialSize) = (Field(1), Field(2), Field(fields[3].Success ? 3 : 1));
+        return true;
+    }
+
+    public void Save() => File.WriteAllText(ConfigFile, $"{Size} {BasePort} {InitialSize}\n");
+
+    public void MarkBootstrapped() => Touch(Path.Combine(root, "run", "formed"));
+
+    public void Mark(int node, string extension) => Touch(RunFile(node, extension));
+
+    /// <summary>Starts a node's server. Returns false if it exited at once.</summary>
+    public bool TryStart(int node, string[] server)
+    {
+        string tls = Path.Combine(TlsDirectory, $"n{node}");
+        string[] token = File.Exists(RunFile(node, "token")) ? ["--join-token-file", RunFile(node, "token")] : [];
+        string[] bootstrap = node > InitialSize || File.Exists(RunFile(node, "joins"))
+            ? ["--join", Endpoints, .. token]
+            : ["--cluster", string.Join(',', Enumerable.Range(1, InitialSize).Select(member => $"n{member}={PeerAddress(member)}"))];
+        string[] certificates = CaFile is not { } ca ? [] :
+        [
+            "--tls-cert", $"{tls}.crt", "--tls-key", $"{tls}.key",
+            "--peer-tls-cert", $"{tls}-peer.crt", "--peer-tls-key", $"{tls}-peer.key", "--peer-tls-ca", ca,
+        ];
+        Directory.CreateDirectory(Path.Combine(root, "run"));
+        Directory.CreateDirectory(Path.Combine(root, "logs"));
+        string[] command =
+        [
+            .. server, "--name", $"n{node}", "--data", Data(node), "--listen", ClientUrl(node), "--peer-listen", PeerAddress(node),
+            "--enable-fault-injection", .. bootstrap, .. certificates,
+        ];
+        return NodeProcess.TryStart(command, Log(node), RunFile(node, "pid"));
+    }
+
+    public FileStream OpenLog(int node) => new(Log(node), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+
+    /// <summary>Returns the last lines of a node's log; empty if it has none.</summary>
+    public string Tail(int node, int lines)
+    {
+        using FileStream? log = File.Exists(Log(node)) ? OpenLog(node) : null;
+        return log is null ? "" : Tail(log, lines);
+    }
+
+    /// <summary>Returns the last lines of a log, and leaves the stream at its end.</summary>
+    public static string Tail(FileStream log, int lines)
+    {
+        log.Position = Math.Max(0, log.Length - MaxTailBytes);
+        using var reader = new StreamReader(log, Encoding.UTF8, leaveOpen: true);
+        string text = reader.ReadToEnd();
+        return string.Join('\n', text.Split('\n').TakeLast(text.EndsWith('\n') ? lines + 1 : lines));
+    }
+
+    /// <summary>Deletes the cluster's files by name, so that anything else in the directory stays.</summary>
+    public void DeleteFiles()
+    {
+        string[] names = [.. Enumerable.Range(1, Size).SelectMany(node => new[] { $"n{node}", $"n{node}.replaced" }), "run", "logs", "tls"];
+        Array.ForEach(names, name => Delete(Path.Combine(root, name)));
+        Delete(ConfigFile);
+    }
+
+    /// <summary>Deletes a file or a directory, if it exists.</summary>
+    public static void Delete(string path)
+    {
+        if (Directory.Exists(path))
+        {
+            Directory.Delete(path, recursive: true);
+        }
+        else if (File.Exists(path))
+        {
+            File.Delete(path);
+        }
+    }
+
+    private static void Touch(string path)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+        File.WriteAllText(path, "");
+    }
+
+    [GeneratedRegex(@"^([1-9]) ([0-9]{1,5})(?: ([35]))?\s*$")]
+    private static partial Regex ConfigLine();
+
+    [GeneratedRegex("\"state\": *\"formed\"")]
+    private static partial Regex FormedState();
+}

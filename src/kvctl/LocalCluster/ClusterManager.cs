@@ -1,0 +1,682 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using System.Text.Json;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.LocalCluster;
+
+/// <summary>Carries out one command of <c>kvctl cluster</c>. Failures are thrown as <see cref="ClusterException"/>.</summary>
+internal sealed class ClusterManager
+{
+    /// <summary><c>kvctl check</c> sets this to the node that it means, so that no fault hits another cluster's node of the same name.</summary>
+    private const string NodeAddressVariable = "RAFTSTORE_NODE_ADDRESS";
+
+    private const int MaxNodes = 9;
+    private const int MaxBasePort = 65430;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan KillTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(120);
+
+    private readonly CommandIo _io;
+    private readonly KvctlRunner _kvctl;
+    private readonly CancellationToken _cancellation;
+    private readonly ClusterDirectory _cluster;
+
+    /// <summary>How the user calls kvctl, this command, and this command for this cluster. Messages suggest commands with them.</summary>
+    private readonly string _kvctlName, _commandName, _self;
+
+    /// <summary>The nodes that <c>up</c> has started; null unless it is under way.</summary>
+    private List<int>? _started;
+
+    public ClusterManager(CommandIo io, KvctlRunner kvctl, CancellationToken cancellationToken)
+    {
+        (_io, _kvctl, _cancellation) = (io, kvctl, cancellationToken);
+
+        // The wrappers in scripts/ set KVCTL_CHECKOUT.
+        string? checkout = Variable("KVCTL_CHECKOUT"), directory = Variable("DATA_DIR");
+        _cluster = new ClusterDirectory(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster"))));
+        (_kvctlName, _commandName) = checkout is null ? ("kvctl", "kvctl cluster") : ("scripts/kvctl", "scripts/cluster.sh");
+        _self = directory is null ? _commandName : $"DATA_DIR={directory} {_commandName}";
+    }
+
+    private string OtherPorts => $"BASE_PORT={_cluster.BasePort + 200}";
+
+    public async Task UpAsync(string? size, bool useTls)
+    {
+        int? wanted = size switch { null => null, "3" => 3, "5" => 5, _ => throw Refusal($"A cluster has 3 or 5 nodes, not '{size}'.") };
+        bool isNew = !TryLoad(discardLeftover: true);
+        if (isNew)
+        {
+            Plan(wanted ?? 3);
+        }
+        else if (_cluster.Nodes.Length > wanted)
+        {
+            throw Refusal($"""
+                {_cluster.Root} holds a cluster of {_cluster.Nodes.Length}. To make it smaller, take nodes out one at a time:
+                  {_self} remove {_cluster.Nodes[^1]}
+                or start another one as well:
+                  {OtherPorts} DATA_DIR={_cluster.Root}-{wanted} {_commandName} up {wanted}
+                """);
+        }
+
+        await RequireFreePortsAsync(_cluster.Nodes);
+        if (isNew)
+        {
+            await CreateAsync(useTls);
+        }
+
+        _started = [];
+        Array.ForEach(_cluster.Nodes, Launch);
+        await WaitUntilReadyAsync(_cluster.Nodes);
+        _cluster.MarkBootstrapped();
+        while (_cluster.Nodes.Length < wanted)
+        {
+            await AddNodeAsync();
+        }
+
+        _started = null;
+        await KvctlAsync(["status"]);
+        if (_cluster.BasePort != ClusterDirectory.DefaultBasePort || _cluster.CaFile is not null)
+        {
+            Print($"\nSo that kvctl finds this cluster:\n  export KVCTL_ENDPOINTS={_cluster.Endpoints}"
+                + (_cluster.CaFile is { } ca ? $"\n  export KVCTL_CACERT={ca}" : ""));
+        }
+
+        Print($"""
+
+            Three things to try:
+              {_kvctlName} put greeting hello
+              {_self} kill leader && {_kvctlName} get greeting
+              {_self} status
+            """);
+    }
+
+    /// <summary>Makes sure that no node keeps running unnoticed after an <c>up</c> that failed or was interrupted.</summary>
+    public async Task AbortUpAsync(bool isInterrupted)
+    {
+        if (_started is not { Count: > 0 })
+        {
+            return;
+        }
+
+        if (!isInterrupted && _cluster.IsBootstrapped)
+        {
+            Say($"The other nodes still run. See: {_self} status");
+            return;
+        }
+
+        Say("Stopping the nodes that were just started …");
+        await StopNodesAsync([.. _started]);
+        Say($"Stopped. Start again with: {_self} up");
+    }
+
+    public async Task DownAsync()
+    {
+        Load();
+        await StopNodesAsync(_cluster.Nodes);
+        Print($"Stopped. The data stays in {_cluster.Root}.");
+    }
+
+    public async Task WipeAsync()
+    {
+        if (!TryLoad())
+        {
+            Print($"There is no cluster in {_cluster.Root}.");
+            return;
+        }
+
+        await StopNodesAsync(_cluster.Nodes);
+        _cluster.DeleteFiles();
+        try
+        {
+            Directory.Delete(_cluster.Root);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            Say($"{_cluster.Root} holds other files, which were left alone.");
+        }
+
+        Print("Wiped.");
+    }
+
+    public Task StatusAsync()
+    {
+        Load();
+        string here = Environment.CurrentDirectory + Path.DirectorySeparatorChar;
+        Print($"{"NODE",-5} {"PROCESS",-8} {"PID",-8} {"CLIENTS",-23} LOG");
+        foreach (int node in _cluster.Nodes)
+        {
+            (string state, string pid) = _cluster.Find(node) is { } process ? (process.IsPaused ? "paused" : "running", $"{process.Id}") : ("stopped", "-");
+            string log = _cluster.Log(node);
+            Print($"n{node,-4} {state,-8} {pid,-8} {_cluster.ClientUrl(node),-23} {(log.StartsWith(here, StringComparison.Ordinal) ? log[here.Length..] : log)}");
+        }
+
+        Print("");
+        return ForwardAsync("status");
+    }
+
+    /// <summary>Loads the cluster, and returns the number of the node that <c>1</c>, <c>n1</c> or <c>leader</c> means.</summary>
+    public async Task<int> ResolveAsync(string? word)
+    {
+        Load();
+        if (word == "leader")
+        {
+            return await FindLeaderAsync() ?? throw new ClusterException($"No node says who leads; see: {_self} status");
+        }
+
+        if (NumberOf(word) is not { } node || node > _cluster.Size)
+        {
+            throw Refusal(string.IsNullOrEmpty(word) ? "Which node? Give a number (1), a name (n1), or 'leader'."
+                : $"There is no node '{word}': this cluster has n1 to n{_cluster.Size}.");
+        }
+
+        if (Variable(NodeAddressVariable) is { } address && !address.EndsWith($":{_cluster.ClientPort(node)}", StringComparison.Ordinal))
+        {
+            throw Refusal($"{word} at {address} is not in {_cluster.Root}: set DATA_DIR to its cluster's directory.");
+        }
+
+        return _cluster.Nodes.Contains(node) ? node : throw Refusal($"n{node} was removed from this cluster; '{_self} add' adds another node.");
+    }
+
+    public async Task KillAsync(int node)
+    {
+        Running(node).Kill();
+        await WaitForExitAsync(KillTimeout, node);
+        Print($"n{node} was killed.");
+    }
+
+    public async Task StopAsync(int node)
+    {
+        RequireSignals($"Use: {_self} kill {node}");
+        Running(node).Terminate();
+        await WaitForExitAsync(StopTimeout, node);
+        Print($"n{node} has stopped.");
+    }
+
+    public async Task StartAsync(int node)
+    {
+        if (_cluster.Find(node) is { } process)
+        {
+            Print(process.IsPaused ? $"n{node} is paused; wake it with: {_self} resume {node}" : $"n{node} is already running.");
+            return;
+        }
+
+        await RequireFreePortsAsync(node);
+        Launch(node);
+        Print($"n{node} was started.");
+    }
+
+    public Task PauseAsync(int node)
+    {
+        RequireSignals($"To cut a node off, use: {_self} isolate {node}");
+        Running(node).Pause();
+        Print($"n{node} is paused.");
+        return Task.CompletedTask;
+    }
+
+    public Task ResumeAsync(int node)
+    {
+        NodeProcess process = _cluster.Find(node) ?? throw new ClusterException($"n{node} is not running; start it with: {_self} start {node}");
+        process.Resume();
+        Print(process.IsPaused ? $"n{node} is running again." : $"n{node} was not paused.");
+        return Task.CompletedTask;
+    }
+
+    public Task ChaosAsync(params string[] args)
+    {
+        Load();
+        return ForwardAsync(["--timeout", "3s", "chaos", .. args]);
+    }
+
+    public async Task AddAsync()
+    {
+        Load();
+        RequireRunning();
+        await AddNodeAsync();
+        await ForwardAsync("status");
+    }
+
+    public async Task RemoveAsync(int node)
+    {
+        if (await KvctlAsync(["member", "remove", $"n{node}"]) != ExitCode.Ok)
+        {
+            throw new ClusterException($"n{node} was not removed; the reason is above.");
+        }
+
+        _cluster.Mark(node, "removed");
+        await WaitForExitAsync(StopTimeout, node);
+        ClusterDirectory.Delete(_cluster.Data(node));
+        ClusterDirectory.Delete(_cluster.RunFile(node, "joins"));
+        await ForwardAsync("status");
+    }
+
+    public async Task ReplaceAsync(int node)
+    {
+        await RequireFreePortsAsync(node);
+        await CreateJoinTokenAsync(node);
+        string oldData = _cluster.Data(node) + ".replaced";
+
+        // If an earlier attempt got past this step, this one continues it.
+        if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
+        {
+            // The node is left alone until the cluster has agreed, so it may be alive: hence --force.
+            _ = await QueryAsync(["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"])
+                ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
+            _cluster.Find(node)?.Kill();
+            await WaitForExitAsync(KillTimeout, node);
+            ClusterDirectory.Delete(oldData);
+            if (Directory.Exists(_cluster.Data(node)))
+            {
+                Directory.Move(_cluster.Data(node), oldData);
+            }
+
+            _cluster.Mark(node, "joins");
+        }
+
+        await JoinAsync(node);
+        ClusterDirectory.Delete(oldData);
+        await ForwardAsync("status");
+    }
+
+    public async Task LogsAsync(int node, bool follow)
+    {
+        await using FileStream log = File.Exists(_cluster.Log(node)) ? _cluster.OpenLog(node) : throw new ClusterException($"n{node} has no log yet.");
+        _io.Output.Write(Encoding.UTF8.GetBytes(ClusterDirectory.Tail(log, 200)));
+        while (follow)
+        {
+            await Task.Delay(PollInterval, _cancellation);
+            log.CopyTo(_io.Output);
+        }
+    }
+
+    private static ClusterException Refusal(string message) => new(message, ExitCode.Usage);
+
+    private static int? NumberOf(string? name) => name is [>= '1' and <= '9'] or ['n', >= '1' and <= '9'] ? name[^1] - '0' : null;
+
+    private static void RequireSignals(string advice)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            throw Refusal($"Windows has no signal for that. {advice}");
+        }
+    }
+
+    private string? Variable(string name) => _io.Environment(name) is { Length: > 0 } value ? value : null;
+
+    private void Print(string line) => _io.Output.Write(Encoding.UTF8.GetBytes(line + "\n"));
+
+    private void Say(string line) => _io.Error.WriteLine(line);
+
+    private NodeProcess Running(int node) => _cluster.Find(node) ?? throw new ClusterException($"n{node} is not running.");
+
+    private void Load()
+    {
+        if (!TryLoad())
+        {
+            throw Refusal($"There is no cluster in {_cluster.Root}"
+                + (Variable(NodeAddressVariable) is null ? $"; start one with: {_self} up" : ": set DATA_DIR to its cluster's directory."));
+        }
+    }
+
+    /// <param name="discardLeftover">Whether to delete what a failed first start left behind, if that used another base port.</param>
+    private bool TryLoad(bool discardLeftover = false)
+    {
+        if (!_cluster.TryLoad())
+        {
+            return false;
+        }
+
+        if (Variable("BASE_PORT") is { } port && port != $"{_cluster.BasePort}")
+        {
+            if (discardLeftover && _cluster.IsLeftover)
+            {
+                _cluster.DeleteFiles();
+                return false;
+            }
+
+            throw Refusal($"""
+                {_cluster.Root} holds a cluster on base port {_cluster.BasePort}.
+                To use it, leave out BASE_PORT. To start a second one, set DATA_DIR too.
+                To delete it and its data:  {_self} wipe
+                """);
+        }
+
+        // A node that was removed with kvctl member remove has only left a line in its log.
+        foreach (int node in _cluster.Nodes.Where(node =>
+            _cluster.Find(node) is null && _cluster.Tail(node, 5).Contains("was removed from its cluster", StringComparison.Ordinal)))
+        {
+            _cluster.Mark(node, "removed");
+            Say($"n{node} was removed from the cluster, so it stays out.");
+        }
+
+        return true;
+    }
+
+    /// <summary>Checks the settings of a new cluster. Writes nothing.</summary>
+    private void Plan(int size)
+    {
+        string text = Variable("BASE_PORT") ?? $"{ClusterDirectory.DefaultBasePort}";
+        if (text[0] == '0' || !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int port) || port > MaxBasePort)
+        {
+            throw Refusal($"BASE_PORT={text} is not a number from 1 to {MaxBasePort}.");
+        }
+
+        if (File.Exists(_cluster.Root))
+        {
+            throw Refusal($"DATA_DIR={_cluster.Root} is not a directory: choose another.");
+        }
+
+        if (Directory.Exists(_cluster.Root) && Directory.EnumerateFileSystemEntries(_cluster.Root).Any())
+        {
+            throw Refusal($"{_cluster.Root} holds files that are not a local cluster's: set DATA_DIR to another directory.");
+        }
+
+        (_cluster.Size, _cluster.InitialSize, _cluster.BasePort) = (size, size, port);
+    }
+
+    private async Task CreateAsync(bool useTls)
+    {
+        try
+        {
+            Directory.CreateDirectory(_cluster.Root);
+            string[] init = ["tls", "init", _cluster.TlsDirectory, .. Enumerable.Range(1, MaxNodes).Select(node => $"n{node}")];
+            if (useTls && await _kvctl(init, NestedIo(Stream.Null, _io.Error), _cancellation) != ExitCode.Ok)
+            {
+                throw new ClusterException("The certificates could not be made; the reason is above.");
+            }
+
+            _cluster.Save();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw Refusal($"Cannot write to {_cluster.Root}: set DATA_DIR to another directory.");
+        }
+    }
+
+    /// <summary>Fails if another program listens on a port of a stopped node. Its responses would be mistaken for the node's.</summary>
+    private async Task RequireFreePortsAsync(params int[] nodes)
+    {
+        foreach (int port in nodes.Where(node => _cluster.Find(node) is null).SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) }))
+        {
+            try
+            {
+                using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+                await probe.ConnectAsync(IPAddress.Loopback, port, _cancellation);
+            }
+            catch (SocketException)
+            {
+                continue;
+            }
+
+            throw new ClusterException($"Port {port} is in use, perhaps by another cluster"
+                + (_cluster.IsBootstrapped ? ": stop that first." : $". Choose others:\n  {OtherPorts} {_self} up"));
+        }
+    }
+
+    /// <summary>Fails if no node runs. Another cluster may then have the ports, and must not get the request.</summary>
+    private void RequireRunning()
+    {
+        if (_cluster.Nodes.All(node => _cluster.Find(node) is null))
+        {
+            throw new ClusterException($"No node of this cluster runs; start them with: {_self} up");
+        }
+    }
+
+    /// <summary>Returns the command that runs the server. The second place is where the scripts' builds have it.</summary>
+    private string[] FindServer()
+    {
+        string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
+        string[] candidates = Variable("RAFTSTORE") is { } given ? [given] :
+        [
+            Path.Combine(AppContext.BaseDirectory, name), Path.Combine(AppContext.BaseDirectory, "..", "raftstore", "raftstore.dll"),
+            .. (Variable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries).Select(directory => Path.Combine(directory, name)),
+        ];
+        string server = Path.GetFullPath(candidates.FirstOrDefault(File.Exists)
+            ?? throw Refusal($"The server {Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."));
+        return server.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", server] : [server];
+    }
+
+    /// <summary>Starts a stopped node, or resumes a paused one.</summary>
+    private void Launch(int node)
+    {
+        _cancellation.ThrowIfCancellationRequested();
+        if (_cluster.Find(node) is { } process)
+        {
+            process.Resume();
+            return;
+        }
+
+        // If all initial members had lost their data, they would bootstrap another cluster that looks like the old one.
+        if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
+        {
+            throw new ClusterException(
+                $"n{node} has lost its data, and with it the votes it gave, so it must not come back empty. Replace it:  {_self} replace {node}");
+        }
+
+        // The server refuses unknown RAFTSTORE_ variables.
+        Environment.SetEnvironmentVariable(NodeAddressVariable, null);
+        if (!_cluster.TryStart(node, FindServer()))
+        {
+            throw new ClusterException($"n{node} ended at once; see {_cluster.Log(node)}");
+        }
+
+        _started?.Add(node);
+    }
+
+    private Task StopNodesAsync(int[] nodes)
+    {
+        Array.ForEach(nodes, node => _cluster.Find(node)?.Terminate());
+        return WaitForExitAsync(StopTimeout, nodes);
+    }
+
+    /// <summary>Waits until the nodes have exited, and kills those that outlast the timeout. Ctrl-C does not cut this short.</summary>
+    private async Task WaitForExitAsync(TimeSpan timeout, params int[] nodes)
+    {
+        var waited = Stopwatch.StartNew();
+        foreach (int node in nodes)
+        {
+            for (bool isKilled = false; _cluster.Find(node) is { } process; await Task.Delay(PollInterval, CancellationToken.None))
+            {
+                if (!isKilled && waited.Elapsed >= timeout)
+                {
+                    Say($"n{node} did not end within {timeout.TotalSeconds} s: killing it.");
+                    process.Kill();
+                    isKilled = true;
+                }
+            }
+
+            ClusterDirectory.Delete(_cluster.RunFile(node, "pid"));
+        }
+    }
+
+    private async Task WaitUntilReadyAsync(params int[] nodes)
+    {
+        using HttpClient http = CreateHttpClient();
+        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(2 * PollInterval, _cancellation))
+        {
+            List<string> waiting = [];
+            foreach (int node in nodes)
+            {
+                if (_cluster.Find(node) is null)
+                {
+                    string tail = _cluster.Tail(node, 5);
+                    bool isPortTaken = !_cluster.IsBootstrapped && tail.Contains("in use", StringComparison.OrdinalIgnoreCase);
+                    throw new ClusterException($"{tail}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
+                        + (isPortTaken ? $"\nIf another program has the port, choose others: {OtherPorts} {_self} up" : ""));
+                }
+
+                using HttpResponseMessage? response = await ProbeAsync(http, node, "/readyz");
+                if (response?.StatusCode != HttpStatusCode.OK)
+                {
+                    waiting.Add($"n{node}");
+                }
+            }
+
+            if (waiting.Count == 0)
+            {
+                return;
+            }
+
+            if (waited.Elapsed >= ReadyTimeout)
+            {
+                throw new ClusterException(
+                    $"Not ready after {ReadyTimeout.TotalSeconds} s: {string.Join(' ', waiting)}. Their logs are in {_cluster.Root}/logs/.");
+            }
+        }
+    }
+
+    /// <summary>Returns the leader according to the first running node that knows one. The header is there even if the request is refused.</summary>
+    private async Task<int?> FindLeaderAsync()
+    {
+        using HttpClient http = CreateHttpClient();
+        foreach (int node in _cluster.Nodes.Where(node => _cluster.Find(node) is { IsPaused: false }))
+        {
+            using HttpResponseMessage? response = await ProbeAsync(http, node, "/v1/cluster");
+            if (response is not null && response.Headers.TryGetValues("RaftStore-Leader", out IEnumerable<string>? names) && NumberOf(names.First()) is { } leader)
+            {
+                return leader;
+            }
+        }
+
+        return null;
+    }
+
+    private HttpClient CreateHttpClient()
+    {
+        var handler = new SocketsHttpHandler { UseProxy = false, SslOptions = TlsFiles.Read(("the CA", "", ""), _cluster.CaFile, null, null) ?? new() };
+        return new HttpClient(handler) { Timeout = ProbeTimeout };
+    }
+
+    /// <summary>Sends a GET to a node. Returns null if no response comes in time.</summary>
+    private async Task<HttpResponseMessage?> ProbeAsync(HttpClient http, int node, string path)
+    {
+        try
+        {
+            return await http.GetAsync(_cluster.ClientUrl(node) + path, _cancellation);
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException { InnerException: TimeoutException })
+        {
+            return null;
+        }
+    }
+
+    private async Task AddNodeAsync()
+    {
+        int node = _cluster.Size < MaxNodes ? _cluster.Size + 1 : throw Refusal($"Nodes are numbered from 1 to {MaxNodes}, and all numbers have been used.");
+        await RequireFreePortsAsync(node);
+        await CreateJoinTokenAsync(node);
+        _cluster.Size = node;
+        _cluster.Save();
+        await JoinAsync(node);
+        Say($"n{node} has joined and has a vote.");
+    }
+
+    /// <summary>With authentication on, a node needs a token to join.</summary>
+    private async Task CreateJoinTokenAsync(int node)
+    {
+        string file = _cluster.RunFile(node, "token");
+        ClusterDirectory.Delete(file);
+        if ((await QueryAsync(["auth", "status"]))?.StartsWith("on:", StringComparison.Ordinal) != true)
+        {
+            return;
+        }
+
+        _ = await QueryAsync(["role", "set", "joins", "--admin", "members"])
+            ?? throw new ClusterException($"n{node} cannot join without a token, and you may not make one; the reason is above.");
+        await QueryAsync(["token", "delete", $"n{node}-joins"], TextWriter.Null);
+        string token = await QueryAsync(["token", "create", $"n{node}-joins", "--role", "joins", "--ttl", "1h"])
+            ?? throw new ClusterException($"n{node} got no token to join with; the reason is above.");
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        await using var writer = new StreamWriter(file, options);
+        writer.Write(token);
+    }
+
+    /// <summary>Starts a node that joins the cluster, and waits until it is a voter and ready.</summary>
+    private async Task JoinAsync(int node)
+    {
+        Launch(node);
+        for (var waited = Stopwatch.StartNew(); !await IsHealthyVoterAsync(node); await Task.Delay(5 * PollInterval, _cancellation))
+        {
+            if (_cluster.Find(node) is null)
+            {
+                throw new ClusterException(
+                    $"{_cluster.Tail(node, 3)}n{node} ended instead of joining; its last lines are above, the rest in {_cluster.Log(node)}");
+            }
+
+            if (waited.Elapsed >= JoinTimeout)
+            {
+                throw new ClusterException($"n{node} has no vote after {JoinTimeout.TotalSeconds} s; see: {_self} status");
+            }
+        }
+
+        if (File.Exists(_cluster.RunFile(node, "token")))
+        {
+            await QueryAsync(["token", "delete", $"n{node}-joins"]);
+            File.Delete(_cluster.RunFile(node, "token"));
+        }
+
+        await WaitUntilReadyAsync(node);
+    }
+
+    private async Task<bool> IsHealthyVoterAsync(int node)
+    {
+        using JsonDocument? list = await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json ? JsonDocument.Parse(json) : null;
+        return list is not null && list.RootElement.GetProperty("members").EnumerateArray().Any(member =>
+            member.GetProperty("name").ValueEquals($"n{node}") && member.GetProperty("role").ValueEquals("voter")
+            && member.TryGetProperty("healthy", out JsonElement healthy) && healthy.ValueKind == JsonValueKind.True);
+    }
+
+    /// <summary>Ends this command with another kvctl command, and with its exit code.</summary>
+    private async Task ForwardAsync(params string[] args)
+    {
+        if (await KvctlAsync(args) is not ExitCode.Ok and var code)
+        {
+            throw new ClusterException("", code);
+        }
+    }
+
+    /// <summary>Returns the output of a kvctl command; null if it failed.</summary>
+    private async Task<string?> QueryAsync(string[] args, TextWriter? error = null)
+    {
+        using var output = new MemoryStream();
+        return await KvctlAsync(args, output, error) == ExitCode.Ok ? Encoding.UTF8.GetString(output.ToArray()) : null;
+    }
+
+    /// <summary>Runs a kvctl command against this cluster, and returns its exit code.</summary>
+    private async Task<int> KvctlAsync(string[] args, Stream? output = null, TextWriter? error = null)
+    {
+        RequireRunning();
+        int code = await _kvctl(args, NestedIo(output, error ?? _io.Error), _cancellation);
+        _cancellation.ThrowIfCancellationRequested();
+        return code;
+    }
+
+    private CommandIo NestedIo(Stream? output, TextWriter error) => new()
+    {
+        Input = Stream.Null,
+        Output = output ?? _io.Output,
+        Error = error,
+        IsOutputTerminal = output is null && _io.IsOutputTerminal,
+        TerminalWidth = _io.TerminalWidth,
+        ErrorWidth = _io.ErrorWidth,
+        Environment = name => name switch
+        {
+            "KVCTL_ENDPOINTS" => _cluster.Endpoints,
+            "KVCTL_CACERT" => _cluster.CaFile ?? _io.Environment(name),
+            _ => _io.Environment(name),
+        },
+    };
+}

@@ -1,0 +1,131 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Runtime.InteropServices;
+
+namespace RaftStore.Kvctl.LocalCluster;
+
+/// <summary>A server process that outlives kvctl and its terminal. Its pid file also holds its start time, so a reused pid is never signalled.</summary>
+internal sealed partial record NodeProcess(int Id, bool IsPaused)
+{
+    /// <summary>Redirects to the log, <c>$0</c>, and detaches from the terminal. macOS has no <c>setsid</c>; there the ignored signals do that alone.</summary>
+    private const string DetachScript = """trap '' HUP INT QUIT TSTP; exec $(command -v setsid) "$@" </dev/null >>"$0" 2>&1""";
+
+    private const int SigTerm = 15;
+
+    private static int SigStop => OperatingSystem.IsLinux() ? 19 : 17;
+
+    private static int SigCont => OperatingSystem.IsLinux() ? 18 : 19;
+
+    /// <summary>Returns the process that a pid file names; null if there is no file or the process has exited.</summary>
+    public static NodeProcess? Find(string pidFile) =>
+        File.Exists(pidFile) && File.ReadAllText(pidFile).Trim().Split(' ', 2) is [var pid, var recorded]
+        && int.TryParse(pid, CultureInfo.InvariantCulture, out int id) && id > 0
+        && Inspect(id) is (not ('Z' or 'X') and var state, var startTime) && startTime == recorded
+            ? new NodeProcess(id, IsPaused: state is 'T' or 't') : null;
+
+    /// <summary>Starts a command, appends its output to a log and writes its pid file. Returns false if it exited at once.</summary>
+    public static bool TryStart(string[] command, string log, string pidFile)
+    {
+        ProcessStartInfo start = OperatingSystem.IsWindows()
+            ? new("cmd.exe", $"/d /s /c \"{string.Join(' ', command.Select(word => $"\"{word}\""))} <NUL >>\"{log}\" 2>&1\"")
+            {
+                UseShellExecute = true,
+                WindowStyle = ProcessWindowStyle.Hidden,
+            }
+            : new("/bin/sh", ["-c", DetachScript, log, .. command]) { RedirectStandardInput = true, RedirectStandardOutput = true };
+        using Process process = Process.Start(start)!;
+        if (start.RedirectStandardOutput)
+        {
+            // The pipe closes when the shell redirects it. By then the signals are ignored.
+            process.StandardOutput.ReadToEnd();
+        }
+
+        if (Inspect(process.Id) is not (_, var startTime))
+        {
+            return false;
+        }
+
+        File.WriteAllText(pidFile, $"{process.Id} {startTime}\n");
+        return true;
+    }
+
+    /// <summary>Sends SIGKILL. On Windows, it kills the shell and the server inside it.</summary>
+    public void Kill()
+    {
+        try
+        {
+            using var process = Process.GetProcessById(Id);
+            process.Kill(entireProcessTree: OperatingSystem.IsWindows());
+        }
+        catch (ArgumentException)
+        {
+            // The process has just exited.
+        }
+    }
+
+    /// <summary>Sends SIGTERM, and resumes the process so that it can handle it. Windows has no such signal, so the process is killed there.</summary>
+    public void Terminate()
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            Kill();
+            return;
+        }
+
+        Send(SigTerm);
+        Resume();
+    }
+
+    public void Pause() => Send(SigStop);
+
+    public void Resume()
+    {
+        if (IsPaused)
+        {
+            Send(SigCont);
+        }
+    }
+
+    /// <summary>Returns the state letter of a process, as in ps(1), and its start time as opaque text; null if there is no such process.</summary>
+    /// <remarks>On Unix, <see cref="Process"/> cannot tell a paused process or a zombie, and its start time moves when the clock is set.</remarks>
+    private static (char State, string StartTime)? Inspect(int id)
+    {
+        try
+        {
+            if (OperatingSystem.IsWindows())
+            {
+                using var process = Process.GetProcessById(id);
+                return ('R', $"{process.StartTime.ToFileTimeUtc()}");
+            }
+
+            if (File.Exists("/proc/self/stat"))
+            {
+                // The state and the start time are the first and the twentieth field after the name; see proc(5).
+                string[] fields = File.ReadAllText($"/proc/{id}/stat").Split(") ")[^1].Split(' ');
+                return (fields[0][0], fields[19]);
+            }
+        }
+        catch (Exception e) when (e is IOException or ArgumentException or InvalidOperationException or System.ComponentModel.Win32Exception)
+        {
+            return null;
+        }
+
+        using Process ps = Process.Start(new ProcessStartInfo("ps", ["-o", "stat=", "-o", "lstart=", "-p", $"{id}"])
+        {
+            RedirectStandardOutput = true,
+            Environment = { ["LC_ALL"] = "C", ["TZ"] = "UTC" },
+        })!;
+        return ps.StandardOutput.ReadToEnd().Trim().Split(' ', 2, StringSplitOptions.TrimEntries) is [var state, var time] ? (state[0], time) : null;
+    }
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    private static partial int Signal(int pid, int signal);
+
+    private void Send(int signal)
+    {
+        if (Signal(Id, signal) != 0 && Inspect(Id) is not null)
+        {
+            throw new ClusterException($"You may not signal process {Id}: run this as the user who started the cluster.");
+        }
+    }
+}
