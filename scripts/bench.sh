@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures RaftStore beside etcd on this machine: three nodes each, driven in
-# turns by the same gRPC client. Writes raw JSON, tables and plots. It takes
+# turn by the same gRPC client. Writes raw JSON, tables and plots. It takes
 # about eight minutes on two cores. Nothing else should run meanwhile.
 #
 #   scripts/bench.sh [--quick] [OPTION VALUE]…
@@ -9,7 +9,7 @@
 #   --out DIR        where the results go (bench/results)
 #   --keys N         keys in the filled store (1000000)
 #   --clients LIST   clients of the closed loop (1,64,256)
-#   --rates LIST     puts a second in the open loop (500,1000,…,16000)
+#   --rates LIST     puts per second in the open loop (500,1000,…,16000)
 #   --watchers LIST  watchers of one prefix (1,10,100,1000)
 #   --rounds N       rounds, of which the median counts (3)
 #   --seconds S      length of a round (1.5); each rate runs three times as long

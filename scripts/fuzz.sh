@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Feeds altered inputs to every decoder, many more than the ordinary tests do.
+# Feeds mutated inputs to every decoder, many more than the ordinary tests do.
 #
 #   scripts/fuzz.sh [--keep] [N] [WORD...]
 #

@@ -53,21 +53,21 @@ round() {
     {"txn":{"success":[{"get":{"prefix":"plain/","limit":3}}]}}]}' "Idempotency-Key: txn-$1"
   call root POST /v3/kv/put '{"key":"dHhuL2E=","ignore_value":true}'
 
-  # A lease with somebody else's key, ended by its maker.
+  # A lease with somebody else's key, revoked by its owner.
   call ada POST /v1/leases '{"ttl":"87600h","id":"'"$1"'1"}'
   call ada PUT "/v1/kv/ada/leased/$1?lease=${1}1" hers
   call root PUT "/v1/kv/root/leased/$1?lease=${1}1" his
   call ada POST "/v1/leases/${1}1/keepalive" '{}'
   call ada DELETE "/v1/leases/${1}1"
 
-  # A lock with somebody else's key on its lease, given back.
+  # A lock with somebody else's key on its lease, released.
   call root POST "/v1/locks/ada/job$1" '{"ttl":"87600h","owner":"root"}' >"$work/lock"
   token=$(field token <"$work/lock")
   call root PUT "/v1/kv/root/locked/$1?lease=$(field lease <"$work/lock")" secret "RaftStore-Fence: ada/job$1=$token"
   call ada POST "/v1/locks/ada/job$1" '{"ttl":"1h","wait":"50ms"}'
   call ada DELETE "/v1/locks/ada/job$1?token=$token"
 
-  # One idempotency key for two accounts, a remembered refusal, and a session.
+  # One idempotency key for two accounts, a cached refusal, and a session.
   call root PUT "/v1/kv/ada/order/$1" first "Idempotency-Key: order-$1"
   call ada PUT "/v1/kv/ada/order/$1" second "Idempotency-Key: order-$1"
   curl -sS -u ada:secret -X PUT -H 'If-None-Match: *' -H "Idempotency-Key: refused-$1" -d third "$url/v1/kv/ada/order/$1"
@@ -75,7 +75,7 @@ round() {
   call ada PUT "/v1/kv/ada/session/$1" one "Idempotency-Key: $session.1"
   call ada PUT "/v1/kv/ada/session/$1" two "Idempotency-Key: $session.2"
 
-  # A remembered result that only names its range, and history that gives way to puts.
+  # A cached result that only names its range, and history that is compacted to stay within the quota.
   call root PUT "/v1/kv/many/[1-1001]" "$1"
   call root POST /v1/txn '{"encoding":"utf8","success":[{"delete":{"prefix":"many/","prev":true}}]}' "Idempotency-Key: many-$1"
   call root PATCH /v1/cluster/settings '{"quotaBytes":1048576}'

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Switches on known bugs, one at a time, and checks that the simulator, or the
-# test named for the bug, notices it.
+# Mutation testing: turns on known bugs, one at a time, and checks that the
+# simulator, or the test named for the bug, detects it.
 #
 #   scripts/mutants.sh [OPTION] [NAME...]
 #
 #   NAME       only these bugs; all by default. The seed recorded for a bug runs
-#              first, then seeds 1 to 200. Exits with 6 if a bug goes unnoticed
+#              first, then seeds 1 to 200. Exits with 6 if a bug survives
 #   --anew     starts at seed 1, whatever is recorded
-#   --record   the same, and records the first seed that noticed
+#   --record   the same, and records the first seed that detected the bug
 #   --within N tries at most N seeds for each bug, instead of 200
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -3,9 +3,8 @@
 # virtual time.
 #
 #   scripts/simulate.sh [--seeds N] [--first F]
-#       N runs (2000 by default), with progress. Exits with 6 if a rule was
-#       broken, or if 1000 runs or more missed a rare situation that they should
-#       cover
+#       N runs (2000 by default), with progress. Exits with 6 if an invariant was
+#       violated, or if 1000 runs or more missed a coverage point
 #   scripts/simulate.sh --seed S
 #       prints what happens in one run; the last line is its trace hash
 #   scripts/simulate.sh --speed

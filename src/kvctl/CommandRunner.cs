@@ -8,6 +8,7 @@ using RaftStore.Kvctl.Check;
 using RaftStore.Kvctl.Contexts;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Leases;
+using RaftStore.Kvctl.LocalCluster;
 using RaftStore.Kvctl.Locks;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Sessions;
@@ -54,6 +55,7 @@ internal static class CommandRunner
         MemberCommand.Create(),
         MemberCommand.CreateTransfer(),
         SettingsCommand.Create(),
+        ClusterCommand.Create(RunAsync),
         ChaosCommand.Create(),
         BenchCommand.Create(),
         SimCommand.Create(),

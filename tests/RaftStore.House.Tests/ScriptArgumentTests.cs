@@ -20,6 +20,9 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("mutants.sh", "nosuch")]
     [InlineData("mutants.sh", "--within", "abc")]
     [InlineData("mutants.sh", "--nosuch")]
+    [InlineData("native.sh", "--nosuch")]
+    [InlineData("cluster.sh", "nosuch")]
+    [InlineData("cluster.sh", "heal", "1")]
     public async Task Script_WrongArgument_IsRefusedBeforeTheBuild(string script, params string[] arguments)
     {
         (int code, string said) = await RunAsync(script, arguments);
@@ -35,6 +38,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("fuzz.sh")]
     [InlineData("mutants.sh")]
     [InlineData("simulate.sh")]
+    [InlineData("native.sh")]
     [InlineData("cluster.sh")]
     [InlineData("netns-cluster.sh")]
     public async Task Help_OfScript_IsPrintedWithoutABuild(string script)

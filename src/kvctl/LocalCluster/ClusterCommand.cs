@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Runtime.InteropServices;
+using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
@@ -26,7 +27,7 @@ internal static class ClusterCommand
         + "names the server program; the default is the one beside kvctl, else the one on the PATH. The global options do not apply: with authentication "
         + "on, use kvctl login or KVCTL_TOKEN.\n\nExit codes: 0 ok, 1 failed, 2 wrong usage; a command that ends with a kvctl command has its exit code.";
 
-    public static Command Create(CommandIo io, KvctlRunner kvctl)
+    public static Command Create(KvctlRunner kvctl)
     {
         var size = new Argument<string?>("SIZE") { Description = "3 (the default) or 5. A cluster of three grows to five.", Arity = ArgumentArity.ZeroOrOne };
         var tls = new Option<bool>("--tls") { Description = "Creates certificates for a new cluster, which then uses only TLS." };
@@ -36,7 +37,7 @@ internal static class ClusterCommand
 
         Command Verb(Command command, Func<ClusterManager, ParseResult, Task> run)
         {
-            command.SetAction((parsed, cancellationToken) => RunAsync(parsed, io, kvctl, run, cancellationToken));
+            command.SetAction((parsed, cancellationToken) => RunAsync(parsed, kvctl, run, cancellationToken));
             return command;
         }
 
@@ -69,12 +70,13 @@ internal static class ClusterCommand
     }
 
     private static async Task<int> RunAsync(
-        ParseResult parsed, CommandIo io, KvctlRunner kvctl, Func<ClusterManager, ParseResult, Task> run, CancellationToken cancellationToken)
+        ParseResult parsed, KvctlRunner kvctl, Func<ClusterManager, ParseResult, Task> run, CancellationToken cancellationToken)
     {
         // System.CommandLine waits for an interrupted action only once that has returned its task.
         await Task.Yield();
         int signalCode = InterruptedCode;
         using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => signalCode = TerminatedCode);
+        CommandIo io = ((KvctlRootCommand)parsed.RootCommandResult.Command).Io;
         var cluster = new ClusterManager(io, kvctl, cancellationToken);
         try
         {

@@ -155,8 +155,8 @@ internal sealed class ClusterManager
         foreach (int node in _cluster.Nodes)
         {
             (string state, string pid) = _cluster.Find(node) is { } process ? (process.IsPaused ? "paused" : "running", $"{process.Id}") : ("stopped", "-");
-            string log = _cluster.Log(node);
-            Print($"n{node,-4} {state,-8} {pid,-8} {_cluster.ClientUrl(node),-23} {(log.StartsWith(here, StringComparison.Ordinal) ? log[here.Length..] : log)}");
+            string log = _cluster.Log(node).StartsWith(here, StringComparison.Ordinal) ? _cluster.Log(node)[here.Length..] : _cluster.Log(node);
+            Print($"n{node,-4} {state,-8} {pid,-8} {_cluster.ClientUrl(node),-23} {log}");
         }
 
         Print("");
@@ -540,7 +540,7 @@ internal sealed class ClusterManager
         foreach (int node in _cluster.Nodes.Where(node => _cluster.Find(node) is { IsPaused: false }))
         {
             using HttpResponseMessage? response = await ProbeAsync(http, node, "/v1/cluster");
-            if (response is not null && response.Headers.TryGetValues("RaftStore-Leader", out IEnumerable<string>? names) && NumberOf(names.First()) is { } leader)
+            if (response is not null && response.Headers.TryGetValues("RaftStore-Leader", out var names) && NumberOf(names.First()) is { } leader)
             {
                 return leader;
             }
@@ -664,14 +664,11 @@ internal sealed class ClusterManager
         return code;
     }
 
-    private CommandIo NestedIo(Stream? output, TextWriter error) => new()
+    private CommandIo NestedIo(Stream? output, TextWriter error) => _io with
     {
-        Input = Stream.Null,
         Output = output ?? _io.Output,
         Error = error,
         IsOutputTerminal = output is null && _io.IsOutputTerminal,
-        TerminalWidth = _io.TerminalWidth,
-        ErrorWidth = _io.ErrorWidth,
         Environment = name => name switch
         {
             "KVCTL_ENDPOINTS" => _cluster.Endpoints,

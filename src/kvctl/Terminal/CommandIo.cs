@@ -3,7 +3,7 @@ using System.Text;
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>The standard streams and the environment of a command. Tests replace them.</summary>
-internal sealed class CommandIo
+internal sealed record CommandIo
 {
     private const int DefaultWidth = 80;
 

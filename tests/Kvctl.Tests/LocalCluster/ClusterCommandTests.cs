@@ -1,0 +1,98 @@
+using RaftStore.Kvctl.LocalCluster;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.LocalCluster;
+
+/// <summary><c>kvctl cluster</c> without servers: <c>sleep</c> stands in for a node. The tests of <c>scripts/cluster.sh</c> run real ones.</summary>
+public sealed class ClusterCommandTests : IDisposable
+{
+    private readonly ClusterDirectory _cluster =
+        new(Directory.CreateTempSubdirectory("kvctl-cluster-").FullName) { Size = 3, InitialSize = 3, BasePort = 1000 };
+
+    public ClusterCommandTests()
+    {
+        _cluster.Save();
+        _cluster.MarkBootstrapped();
+        Directory.CreateDirectory(Path.Combine(_cluster.Root, "logs"));
+    }
+
+    [Fact]
+    public async Task Kill_PidBelongsToAnotherProcessNow_LeavesItAlone()
+    {
+        string pidFile = _cluster.RunFile(1, "pid");
+        Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(1), pidFile));
+        string recorded = await File.ReadAllTextAsync(pidFile);
+        await File.WriteAllTextAsync(pidFile, $"{recorded.Split(' ')[0]} 1\n");
+        Shell.Ran refused = await RunAsync("kill 1");
+        await File.WriteAllTextAsync(pidFile, recorded);
+        Shell.Ran killed = await RunAsync("kill n1");
+
+        Assert.Equal((1, "n1 is not running.\n"), (refused.Code, refused.Error));
+        Assert.Equal((0, "n1 was killed.\n"), (killed.Code, killed.Text));
+        Assert.False(File.Exists(pidFile));
+    }
+
+    [Fact]
+    public async Task Down_PausedNode_EndsWithoutBeingKilled()
+    {
+        Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(2), _cluster.RunFile(2, "pid")));
+        Shell.Ran paused = await RunAsync("pause 2");
+        await Eventually.HoldsAsync("the process is paused", () => Task.FromResult(_cluster.Find(2) is { IsPaused: true }));
+        Shell.Ran down = await RunAsync("down");
+
+        Assert.Equal((0, "n2 is paused.\n"), (paused.Code, paused.Text));
+        Assert.Equal((0, ""), (down.Code, down.Error));
+        Assert.Null(_cluster.Find(2));
+    }
+
+    [Fact]
+    public async Task Logs_LongLog_ShowsTheLast200Lines()
+    {
+        await File.WriteAllLinesAsync(_cluster.Log(1), Enumerable.Range(1, 300).Select(line => $"line {line}"));
+
+        Assert.Equal(string.Concat(Enumerable.Range(101, 200).Select(line => $"line {line}\n")), (await RunAsync("logs 1")).Text);
+    }
+
+    [Fact]
+    public async Task Start_NodeLoggedItsRemoval_IsRefused()
+    {
+        await File.WriteAllTextAsync(_cluster.Log(3), "This node was removed from its cluster (the leader said so).\n");
+        Shell.Ran ran = await RunAsync("start 3");
+
+        Assert.Equal(2, ran.Code);
+        Assert.Contains("kvctl cluster add' adds another node", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Wipe_OtherFilesInTheDirectory_Stay()
+    {
+        string other = Path.Combine(_cluster.Root, "notes.txt");
+        await File.WriteAllTextAsync(other, "");
+        Directory.CreateDirectory(_cluster.Data(1));
+
+        Assert.Equal(0, (await RunAsync("wipe")).Code);
+        Assert.Equal([other], Directory.GetFileSystemEntries(_cluster.Root));
+    }
+
+    [Theory]
+    [InlineData("up 4", "A cluster has 3 or 5 nodes, not '4'.")]
+    [InlineData("kill", "Which node?")]
+    [InlineData("kill 4", "There is no node '4': this cluster has n1 to n3.")]
+    [InlineData("wipe --endpoints 127.0.0.1:1", "--endpoints does not apply")]
+    public async Task Command_WrongArgument_ExitsWith2(string line, string message)
+    {
+        Shell.Ran ran = await RunAsync(line);
+
+        Assert.Equal(2, ran.Code);
+        Assert.StartsWith(message, ran.Error, StringComparison.Ordinal);
+    }
+
+    public void Dispose()
+    {
+        Array.ForEach(_cluster.Nodes, node => _cluster.Find(node)?.Kill());
+        Directory.Delete(_cluster.Root, recursive: true);
+    }
+
+    private Task<Shell.Ran> RunAsync(string line) =>
+        Shell.RunAsync(["cluster", .. line.Split(' ')], [], isTerminal: false, name => name == "DATA_DIR" ? _cluster.Root : null);
+}
