@@ -11,7 +11,7 @@ public sealed class ProjectReferenceTests
         ["RaftStore.Storage"] = ["RaftStore.Raft"],
         ["RaftStore.Kv"] = [],
         ["RaftStore.Node"] = ["RaftStore.Kv", "RaftStore.Raft", "RaftStore.Storage"],
-        ["RaftStore.Cluster"] = ["RaftStore.Node"],
+        ["RaftStore.Cluster"] = ["RaftStore.Contracts", "RaftStore.Node"],
         ["RaftStore.Services"] = ["RaftStore.Cluster"],
         ["RaftStore.Server"] = ["RaftStore.Etcd", "RaftStore.Services"],
         ["raftstore"] = ["RaftStore.Server"],

@@ -1,11 +1,10 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
-using System.Text;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
+using RaftStore.Contracts;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
@@ -105,12 +104,12 @@ internal sealed class JoinClient : IDisposable
             }
 
             // The detail of a node that is not ready describes what it waits for, which may be this node.
-            string? type = MemberOf(text, "type");
-            string reason = type == "urn:raftstore:error:not-ready" ? "it is not in a cluster yet, or has no leader"
-                : MemberOf(text, "detail") ?? $"it answered {(int)response.StatusCode}";
+            ProblemResponse? problem = ReadProblem(text);
+            string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
+                : problem?.Detail ?? $"it answered {(int)response.StatusCode}";
 
             // A retry may succeed: perhaps the cluster cannot resolve this node's address yet.
-            bool mayPass = type == "urn:raftstore:error:member-unreachable";
+            bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
             if (!mayPass && response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
             {
                 throw new DataDirectoryException(_settings.DataPath, -1, $"the cluster refuses to add {_settings.Name}: {reason.TrimEnd('.')} (says {url})");
@@ -139,41 +138,33 @@ internal sealed class JoinClient : IDisposable
 
     private ByteArrayContent Body()
     {
-        JsonObject member = new()
-        {
-            ["name"] = _settings.Name,
-            ["peer"] = _settings.PeerAdvertise,
-            ["client"] = _settings.Advertise,
-            ["instance"] = _instance.ToString("x16", CultureInfo.InvariantCulture),
-        };
-        ByteArrayContent content = new(Encoding.UTF8.GetBytes(member.ToJsonString()));
+        AddMemberRequest member = new(
+            _settings.Name, _settings.PeerAdvertise, _settings.Advertise, Instance: _instance.ToString("x16", CultureInfo.InvariantCulture));
+        ByteArrayContent content = new(JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest));
         content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
         return content;
     }
 
     private NodeIdentity Read(string text)
     {
-        using JsonDocument document = JsonDocument.Parse(text);
-        JsonElement root = document.RootElement;
-        Configuration configuration = ConfigurationCodec.TryDecode(root.GetProperty("configuration").GetBytesFromBase64())
+        MemberChangeResponse added = JsonSerializer.Deserialize(text, ApiJson.Default.MemberChangeResponse) ?? throw new FormatException("its body is null");
+        Configuration configuration = ConfigurationCodec.TryDecode(added.Configuration ?? [])
             ?? throw new FormatException("its configuration comes from a newer version");
-        NodeId id = new(uint.Parse(root.GetProperty("id").GetString() ?? "", NumberStyles.None, CultureInfo.InvariantCulture));
-        ClusterId cluster = new(ulong.Parse(root.GetProperty("clusterId").GetString() ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
+        NodeId id = new(uint.Parse(added.Id ?? "", NumberStyles.None, CultureInfo.InvariantCulture));
+        ClusterId cluster = new(ulong.Parse(added.ClusterId ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
         return configuration.Find(id) is { } self && self.Instance == _instance && !configuration.IsJoint
             ? new NodeIdentity(cluster, id, _settings.Name, BootstrapPhase.Formed, configuration) { Instance = _instance }
             : throw new FormatException("its members do not include this node as requested, or are being changed");
     }
 
-    /// <summary>A property of an error response; null if it is not one.</summary>
-    private static string? MemberOf(string text, string name)
+    /// <summary>Parses an error response; null if it is not JSON.</summary>
+    private static ProblemResponse? ReadProblem(string text)
     {
         try
         {
-            using JsonDocument document = JsonDocument.Parse(text);
-            return document.RootElement.ValueKind == JsonValueKind.Object && document.RootElement.TryGetProperty(name, out JsonElement value)
-                ? value.GetString() : null;
+            return JsonSerializer.Deserialize(text, ApiJson.Default.ProblemResponse);
         }
-        catch (Exception exception) when (exception is JsonException or InvalidOperationException)
+        catch (JsonException)
         {
             return null;
         }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using RaftStore.Contracts;
 
 namespace RaftStore.Cluster.Settings;
 
@@ -126,12 +127,12 @@ internal sealed class FlagSet
     /// <summary>A duration in milliseconds, from <paramref name="min"/> to <paramref name="max"/>.</summary>
     public int Duration(string name, int fallback, int min, int max, string description, string? shownDefault = null)
     {
-        if (Declare(name, "DURATION", description, (fallback, min, max), Quantities.FormatDuration, shownDefault) is not { } text)
+        if (Declare(name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault) is not { } text)
         {
             return fallback;
         }
 
-        if (!Quantities.TryParseDuration(text, out long milliseconds))
+        if (!ApiDuration.TryParse(text, out long milliseconds))
         {
             throw Invalid(name, "is not a duration: write a whole number with ms, s, m or h, such as 100ms.");
         }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
+using RaftStore.Contracts;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
@@ -62,28 +63,10 @@ internal static class ProblemWriter
     {
         ArrayBufferWriter<byte> buffer = new(256);
         using Utf8JsonWriter json = new(buffer, Options);
-        json.WriteStartObject();
-        json.WriteString("type"u8, ProblemType.UrnPrefix + problem.Type.Name);
-        json.WriteString("title"u8, problem.Type.Title);
-        json.WriteNumber("status"u8, problem.Type.Status);
-        json.WriteString("detail"u8, problem.Detail);
-        if (leader is not null)
-        {
-            json.WriteString("leader"u8, leader);
-        }
-
-        if (isWrite)
-        {
-            json.WriteString("outcome"u8, problem.IsOutcomeUnknown || problem.Type.LeavesOutcomeUnknown ? "unknown"u8 : "not-applied"u8);
-        }
-
-        if (problem.Owner is not null)
-        {
-            json.WriteString("owner"u8, problem.Owner);
-        }
-
-        json.WriteEndObject();
-        json.Flush();
+        string? outcome = !isWrite ? null : problem.IsOutcomeUnknown || problem.Type.LeavesOutcomeUnknown ? "unknown" : "not-applied";
+        ProblemResponse body = new(
+            ProblemType.UrnPrefix + problem.Type.Name, problem.Type.Title, problem.Type.Status, problem.Detail, leader, outcome, problem.Owner);
+        JsonSerializer.Serialize(json, body, ApiJson.Default.ProblemResponse);
         return buffer.WrittenSpan.ToArray();
     }
 

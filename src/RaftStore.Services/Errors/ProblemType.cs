@@ -1,3 +1,5 @@
+using RaftStore.Contracts;
+
 namespace RaftStore.Services.Errors;
 
 /// <summary>A kind of error: the <c>type</c>, <c>title</c> and <c>status</c> of RFC 9457. The names are part of the API and are listed in
@@ -6,7 +8,7 @@ namespace RaftStore.Services.Errors;
 internal sealed record ProblemType(string Name, string Title, int Status)
 {
     /// <summary>The prefix of every <c>type</c>.</summary>
-    public const string UrnPrefix = "urn:raftstore:error:";
+    public const string UrnPrefix = ErrorTypes.Prefix;
 
     public static readonly ProblemType InvalidRequest = new("invalid-request", "The request is malformed", 400);
     public static readonly ProblemType InvalidKey = new("invalid-key", "The key is malformed", 400);

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
-using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
@@ -20,7 +20,7 @@ public sealed class LeaseApiTests(OneNode node)
 
         JsonNode lease = await SendAsync(HttpMethod.Get, $"/v1/leases/{id}?keys=true&encoding=utf8", HttpStatusCode.OK);
         Assert.Equal((id, "1m", "utf8", key), ((string?)lease["id"], (string?)lease["ttl"], (string?)lease["encoding"], (string?)lease["keys"]![0]));
-        Assert.True(Quantities.TryParseDuration((string?)lease["remaining"], out long remainingMs) && remainingMs is > 0 and <= 60_000, $"{lease}");
+        Assert.True(ApiDuration.TryParse((string?)lease["remaining"], out long remainingMs) && remainingMs is > 0 and <= 60_000, $"{lease}");
         Assert.Equal(id, (string?)(await ItemAsync(key))["lease"]);
         Assert.Contains(id, (await SendAsync(HttpMethod.Get, "/v1/leases", HttpStatusCode.OK))["leases"]!.AsArray().Select(one => (string?)one!["id"]));
         Assert.Equal("""{"id":"ID","ttl":"1m"}""".Replace("ID", id, StringComparison.Ordinal),

@@ -1,4 +1,5 @@
 using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
 
 namespace RaftStore.Server.Tests.Settings;
 
@@ -12,7 +13,7 @@ public sealed class QuantitiesTests
     [InlineData("1h", 3_600_000)]
     public void Duration_WellFormed_IsMilliseconds(string text, long expected)
     {
-        Assert.True(Quantities.TryParseDuration(text, out long milliseconds));
+        Assert.True(ApiDuration.TryParse(text, out long milliseconds));
         Assert.Equal(expected, milliseconds);
     }
 
@@ -30,7 +31,7 @@ public sealed class QuantitiesTests
     [InlineData("1us")]
     [InlineData("9223372036854775807s")]
     [InlineData("٣s")]
-    public void Duration_AnythingElse_IsRefused(string text) => Assert.False(Quantities.TryParseDuration(text, out _));
+    public void Duration_AnythingElse_IsRefused(string text) => Assert.False(ApiDuration.TryParse(text, out _));
 
     [Theory]
     [InlineData("0", 0)]

@@ -1,4 +1,4 @@
-using System.Text.Json;
+using RaftStore.Contracts;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -8,33 +8,22 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>POST /v1/revision/bump</c>: continues above another store's revisions, before that store's clients move here.</summary>
 internal sealed class BumpEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    private static readonly Problem Malformed = new(ProblemType.InvalidRequest, "The body must be {\"above\":N}, where N is a whole number.");
-
     /// <summary>Handles a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        QueryReader query = new(request.Target.Query);
-        if (query.Next())
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {
-            return KvParameterNames.Unknown(query.Name);
+            return malformed;
         }
 
-        long above = -1;
-        using BodyBuffer body = bodies.NewBuffer();
-        Problem? refused = await bodies.ReadJsonAsync(context, request.Route, body) ?? JsonBody.ReadObject(body.Bytes, maxDepth: 2,
-            field => field is { Name: "above", Value.ValueKind: JsonValueKind.Number } && field.Value.TryGetInt64(out above) ? null : Malformed);
-        if (refused is not null || above < 0)
+        (BumpRevisionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<BumpRevisionRequest>(context, request);
+        if (invalid is not null || body.Above < 0)
         {
-            return refused ?? Malformed;
+            return invalid ?? JsonBody.Invalid("'above' must not be negative.");
         }
 
-        ChangeOutcome outcome = await store.BumpRevisionAsync(request.Call, above);
-        if (outcome.Problem is null)
-        {
-            common.Apply(context.Response, outcome.Result.Revision);
-            CompactEndpoint.WriteResponse(context.Response, outcome.Result.Revision, compactedRevision: outcome.Result.Revision);
-        }
-
-        return outcome.Problem;
+        ChangeOutcome outcome = await store.BumpRevisionAsync(request.Call, body.Above);
+        return outcome.Problem
+            ?? common.WriteJson(context.Response, new CompactResponse(outcome.Result.Revision, outcome.Result.Revision), outcome.Result.Revision);
     }
 }

@@ -1,8 +1,7 @@
 using System.Globalization;
-using System.Text.Json;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
-using RaftStore.Cluster.Tls;
+using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
@@ -13,6 +12,7 @@ using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Memory;
 using RaftStore.Services.Status;
+using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -30,9 +30,11 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         }
 
         ClusterView view = await host.DescribeClusterAsync();
-        common.Apply(context.Response);
-        WholeBody.WriteJson(context.Response, json => WriteCluster(json, view));
-        return null;
+        string? leader = view.Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)?.Member.Name;
+        return common.WriteJson(context.Response, new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
+        {
+            Members = [.. view.Members.Select(member => Describe(view, member))],
+        });
     }
 
     /// <summary>Answers <c>GET /v1/status</c>: the status of this node.</summary>
@@ -57,9 +59,8 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
 
         if (host.StatusOrNull is not { } status)
         {
-            common.Apply(context.Response);
-            WholeBody.WriteJson(context.Response, WriteForming);
-            return null;
+            return common.WriteJson(context.Response, new StartupStatus(
+                settings.Name, host.WaitsFor is null ? "starting" : "forming", host.PhaseDetail, Environment.TickCount64 - _startedMs, ServerVersion.Text));
         }
 
         KvView? view = host.View;
@@ -70,9 +71,10 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
                 $"This node has no state hash for index {at}: it records one at every 1,000th applied index and keeps the last few.");
         }
 
-        common.Apply(context.Response, view?.Revision ?? 0);
-        WholeBody.WriteJson(context.Response, json => WriteStatus(json, status, view, hash, request.Call.Caller));
-        return null;
+        // Exact totals would reveal when somebody else's key is created, and how long its value is.
+        bool showsTotals = view is not null && Permissions.Check(new ServiceCall(request.Call.Caller, Right.Metrics), view.Table<AuthView>()) is null;
+        Contracts.NodeStatus body = Describe(status, hash, showsTotals);
+        return common.WriteJson(context.Response, view is null ? body : WithStore(body, view, showsTotals), view?.Revision ?? 0);
     }
 
     private static StateHash? FindHash(KvView view, long at)
@@ -94,216 +96,85 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         return at == view.AppliedIndex ? new StateHash(at, view.Hash) : null;
     }
 
-    private void WriteCluster(Utf8JsonWriter json, ClusterView view)
-    {
-        json.WriteString("clusterId"u8, host.Cluster.ToString());
-        json.WriteString("leader"u8, view.Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)?.Member.Name);
-        json.WriteNumber("term"u8, view.Term);
-        json.WriteNumber("commitIndex"u8, view.CommitIndex);
-        json.WriteStartArray("members"u8);
-        foreach (ClusterMemberView member in view.Members)
-        {
-            WriteMember(json, view, member);
-        }
+    private static long? KnownOrNull(long value) => value < 0 ? null : value;
 
-        json.WriteEndArray();
-    }
-
-    private void WriteMember(Utf8JsonWriter json, ClusterView view, ClusterMemberView member)
-    {
-        string client = host.Members?.Find(member.Member.Id)?.ClientAddress is { Length: > 0 } told ? told : member.Member.ClientAddress;
-        json.WriteStartObject();
-        json.WriteString("id"u8, member.Member.Id.ToString());
-        json.WriteString("name"u8, member.Member.Name);
-        json.WriteString("role"u8, member.IsVoter ? "voter"u8 : "learner"u8);
-        json.WriteString("peer"u8, member.Member.PeerAddress);
-        json.WriteString("client"u8, client);
-        WriteKnown(json, "matchIndex"u8, member.MatchIndex);
-        WriteKnown(json, "appliedIndex"u8, member.AppliedIndex);
-        WriteKnown(json, "lag"u8, member.MatchIndex < 0 ? -1 : Math.Max(0, view.CommitIndex - member.MatchIndex));
-        json.WriteBoolean("healthy"u8, IsHealthy(view, member));
-        WriteKnown(json, "lastContactMs"u8, member.LastContactMs);
-        json.WriteBoolean("hasLogSpace"u8, member.Capacity.InLog);
-        json.WriteBoolean("hasMemory"u8, member.Capacity.InMemory);
-        if (member.Snapshot is { } snapshot)
-        {
-            json.WriteStartObject("snapshot"u8);
-            json.WriteNumber("heldBytes"u8, snapshot.HeldBytes);
-            json.WriteNumber("bytes"u8, snapshot.LengthBytes);
-            json.WriteEndObject();
-        }
-
-        if (!member.IsVoter)
-        {
-            json.WriteBoolean("caughtUp"u8, member.IsCaughtUp);
-            json.WriteBoolean("promotesItself"u8, member.Member.AutoPromote);
-            json.WriteString("replaces"u8, member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString());
-        }
-
-        json.WriteEndObject();
-    }
+    private ClusterMember Describe(ClusterView view, ClusterMemberView member) => new(
+        member.Member.Id.ToString(),
+        member.Member.Name,
+        Role: member.IsVoter ? "voter" : "learner",
+        Peer: member.Member.PeerAddress,
+        Client: host.Members?.Find(member.Member.Id)?.ClientAddress is { Length: > 0 } published ? published : member.Member.ClientAddress,
+        MatchIndex: KnownOrNull(member.MatchIndex),
+        AppliedIndex: KnownOrNull(member.AppliedIndex),
+        Lag: member.MatchIndex < 0 ? null : Math.Max(0, view.CommitIndex - member.MatchIndex),
+        Healthy: IsHealthy(view, member),
+        LastContactMs: KnownOrNull(member.LastContactMs),
+        HasLogSpace: member.Capacity.InLog,
+        HasMemory: member.Capacity.InMemory,
+        Snapshot: member.Snapshot is { } snapshot ? new(snapshot.HeldBytes, snapshot.LengthBytes) : null,
+        CaughtUp: member.IsVoter ? null : member.IsCaughtUp,
+        PromotesItself: member.IsVoter ? null : member.Member.AutoPromote,
+        Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString());
 
     /// <summary>A member is healthy if it answered the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>
         view.FromLeader && (member.Member.Id == view.Leader || (member.LastContactMs >= 0 && member.LastContactMs <= settings.MinElectionTimeoutMs));
 
-    private void WriteForming(Utf8JsonWriter json)
-    {
-        json.WriteString("name"u8, settings.Name);
-        json.WriteString("phase"u8, host.WaitsFor is null ? "starting"u8 : "forming"u8);
-        json.WriteString("detail"u8, host.PhaseDetail);
-        json.WriteNumber("uptimeMs"u8, Environment.TickCount64 - _startedMs);
-        json.WriteString("version"u8, ServerVersion.Text);
-    }
-
-    private void WriteCertificates(Utf8JsonWriter json)
-    {
-        json.WriteStartArray("certificates"u8);
-        foreach (TlsFiles files in host.Certificates)
-        {
-            json.WriteStartObject();
-            json.WriteString("for"u8, files.Purpose);
-            json.WriteString("notAfter"u8, files.Current.NotAfter);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
-
-    /// <summary>Exact totals would tell when a key of somebody else is created, and how long its value is.</summary>
-    private static bool ShowsTotals(KvView view, Caller caller) => Permissions.Check(new ServiceCall(caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
-
-    private void WriteMemory(Utf8JsonWriter json, bool showsParts)
+    private Contracts.NodeStatus Describe(NodeStatus status, StateHash? hash, bool showsTotals)
     {
         MemoryUsage memory = memoryUse.Measure(bodies.ArrivingBytes);
-        json.WriteStartObject("memory"u8);
-        json.WriteNumber("usedBytes"u8, memory.ResidentBytes);
-        json.WriteNumber("limitBytes"u8, memory.LimitBytes);
-        if (showsParts)
+        return new()
         {
-            json.WriteStartObject("parts"u8);
-            Array.ForEach(memory.Parts, part => json.WriteNumber(part.Name, part.Bytes));
-            json.WriteEndObject();
-        }
-
-        json.WriteEndObject();
+            Id = status.Id.ToString(),
+            Name = settings.Name,
+            ClusterId = host.Cluster.ToString(),
+            Phase = PhaseName(status),
+            Role = status.Configuration.IsLearner(status.Id) ? "learner" : RoleName(status.Role),
+            Term = status.Term,
+            Leader = status.Leader.IsNone ? null : status.Configuration.Find(status.Leader)?.Name,
+            CommitIndex = status.CommitIndex,
+            AppliedIndex = status.AppliedIndex,
+            DurableIndex = status.DurableIndex,
+            FirstIndex = status.FirstIndex,
+            SnapshotIndex = status.SnapshotIndex,
+            UptimeMs = Environment.TickCount64 - _startedMs,
+            Version = ServerVersion.Text,
+            HasLogSpace = status.HasLogSpace,
+            HasMemory = status.HasMemory,
+            Disk = status.DiskShortage is { } shortage ? new(shortage.FreeBytes, shortage.NeededBytes) : null,
+            Certificates = [.. host.Certificates.Select(files => new CertificateInfo(files.Purpose, files.Current.NotAfter))],
+            Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null),
+            SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
+            Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,
+            Divergence = status.Divergence is { } found ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority) : null,
+            Repair = status is { Divergence: not null, Repair: { Stage: not RepairStage.None } repair }
+                ? new(StageName(repair.Stage), repair.Index, repair.ReceivedBytes, repair.LengthBytes) : null,
+            StateHash = hash is { } recorded ? new(recorded.Index, recorded.Hash) : null,
+        };
     }
 
-    private void WriteStore(Utf8JsonWriter json, KvView view, Caller caller)
+    private Contracts.NodeStatus WithStore(Contracts.NodeStatus status, KvView view, bool showsTotals)
     {
-        bool showsTotals = ShowsTotals(view, caller);
-        json.WriteNumber("revision"u8, view.Revision);
-        json.WriteNumber("compactedRevision"u8, view.CompactedRevision);
-        json.WriteNumber("rulesVersion"u8, (int)view.Rules);
-        json.WriteNumber("maxRulesVersion"u8, (int)RulesVersion.Latest);
-        if (showsTotals)
-        {
-            json.WriteNumber("keys"u8, view.KeyCount);
-            json.WriteNumber("bytes"u8, view.StoredBytes);
-        }
-
         QuotaUse quota = QuotaUse.Of(view, settings.QuotaBytes);
-        json.WriteStartObject("quota"u8);
-        if (showsTotals)
+        return status with
         {
-            json.WriteNumber("usedBytes"u8, view.UsedBytes);
-            json.WriteNumber("historyBytes"u8, view.HistoryBytes);
-        }
-
-        json.WriteNumber("limitBytes"u8, quota.LimitBytes);
-        json.WriteBoolean("alarm"u8, quota.HasAlarm);
-        json.WriteBoolean("readOnly"u8, quota.IsReadOnly);
-        json.WriteEndObject();
+            Revision = view.Revision,
+            CompactedRevision = view.CompactedRevision,
+            RulesVersion = (int)view.Rules,
+            MaxRulesVersion = (int)RulesVersion.Latest,
+            Keys = showsTotals ? view.KeyCount : null,
+            Bytes = showsTotals ? view.StoredBytes : null,
+            Quota = new(showsTotals ? view.UsedBytes : null, showsTotals ? view.HistoryBytes : null, quota.LimitBytes, quota.HasAlarm, quota.IsReadOnly),
+        };
     }
 
-    private void WriteStatus(Utf8JsonWriter json, NodeStatus status, KvView? view, StateHash? hash, Caller caller)
+    private string PhaseName(NodeStatus status) => status switch
     {
-        json.WriteString("id"u8, status.Id.ToString());
-        json.WriteString("name"u8, settings.Name);
-        json.WriteString("clusterId"u8, host.Cluster.ToString());
-        json.WriteString("phase"u8, PhaseName(status));
-        json.WriteString("role"u8, status.Configuration.IsLearner(status.Id) ? "learner" : RoleName(status.Role));
-        json.WriteNumber("term"u8, status.Term);
-        json.WriteString("leader"u8, status.Leader.IsNone ? null : status.Configuration.Find(status.Leader)?.Name);
-        json.WriteNumber("commitIndex"u8, status.CommitIndex);
-        json.WriteNumber("appliedIndex"u8, status.AppliedIndex);
-        json.WriteNumber("durableIndex"u8, status.DurableIndex);
-        json.WriteNumber("firstIndex"u8, status.FirstIndex);
-        json.WriteNumber("snapshotIndex"u8, status.SnapshotIndex);
-        if (view is not null)
-        {
-            WriteStore(json, view, caller);
-        }
-
-        json.WriteNumber("uptimeMs"u8, Environment.TickCount64 - _startedMs);
-        json.WriteString("version"u8, ServerVersion.Text);
-        json.WriteBoolean("hasLogSpace"u8, status.HasLogSpace);
-        json.WriteBoolean("hasMemory"u8, status.HasMemory);
-        if (status.DiskShortage is { } shortage)
-        {
-            json.WriteStartObject("disk"u8);
-            json.WriteNumber("freeBytes"u8, shortage.FreeBytes);
-            json.WriteNumber("neededBytes"u8, shortage.NeededBytes);
-            json.WriteEndObject();
-        }
-
-        WriteCertificates(json);
-        WriteMemory(json, showsParts: view is not null && ShowsTotals(view, caller));
-        json.WriteStartObject("syncLatency"u8);
-        json.WriteNumber("p50Us"u8, status.SyncLatency.P50Microseconds);
-        json.WriteNumber("p99Us"u8, status.SyncLatency.P99Microseconds);
-        json.WriteNumber("maxUs"u8, status.SyncLatency.MaxMicroseconds);
-        json.WriteEndObject();
-        WriteTroubles(json, status);
-        if (hash is { } recorded)
-        {
-            json.WriteStartObject("stateHash"u8);
-            json.WriteNumber("index"u8, recorded.Index);
-            json.WriteString("hash"u8, recorded.Hash);
-            json.WriteEndObject();
-        }
-        else
-        {
-            json.WriteNull("stateHash"u8);
-        }
-    }
-
-    /// <summary>If the node serves no data, writes the reason.</summary>
-    private static void WriteTroubles(Utf8JsonWriter json, NodeStatus status)
-    {
-        if (status.Loading is { } loading)
-        {
-            json.WriteStartObject("loading"u8);
-            json.WriteNumber("snapshotIndex"u8, loading.LastIncluded.Index);
-            json.WriteNumber("loadedBytes"u8, loading.LoadedBytes);
-            json.WriteNumber("lengthBytes"u8, loading.LengthBytes);
-            json.WriteEndObject();
-        }
-
-        if (status.Divergence is { } divergence)
-        {
-            json.WriteStartObject("divergence"u8);
-            json.WriteNumber("index"u8, divergence.Index);
-            json.WriteString("ownHash"u8, divergence.OwnHash);
-            json.WriteString("otherHash"u8, divergence.OtherHash);
-            json.WriteBoolean("hasMajority"u8, divergence.HasMajority);
-            json.WriteEndObject();
-        }
-
-        if (status.Divergence is not null && status.Repair is { Stage: not RepairStage.None } repair)
-        {
-            json.WriteStartObject("repair"u8);
-            json.WriteString("stage"u8, StageName(repair.Stage));
-            json.WriteNumber("snapshotIndex"u8, repair.Index);
-            json.WriteNumber("receivedBytes"u8, repair.ReceivedBytes);
-            json.WriteNumber("lengthBytes"u8, repair.LengthBytes);
-            json.WriteEndObject();
-        }
-    }
-
-    private ReadOnlySpan<byte> PhaseName(NodeStatus status)
-        => host.Phase == NodePhase.Stopping ? "stopping"u8 : status.Divergence is not null ? "quarantined"u8 : status.Loading is not null
-            ? "loading"u8 : "running"u8;
+        _ when host.Phase == NodePhase.Stopping => "stopping",
+        { Divergence: not null } => "quarantined",
+        { Loading: not null } => "loading",
+        _ => "running",
+    };
 
     /// <summary>The role's name in status and metrics.</summary>
     public static string RoleName(RaftRole role) => role switch
@@ -316,24 +187,12 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
     };
 
     /// <summary>The repair stage's name in the answers of status and repair.</summary>
-    public static ReadOnlySpan<byte> StageName(RepairStage stage) => stage switch
+    public static string StageName(RepairStage stage) => stage switch
     {
-        RepairStage.None or RepairStage.Waiting => "waiting"u8,
-        RepairStage.Receiving => "receiving"u8,
-        RepairStage.Loading => "loading"u8,
-        RepairStage.Lifting => "lifting"u8,
+        RepairStage.None or RepairStage.Waiting => "waiting",
+        RepairStage.Receiving => "receiving",
+        RepairStage.Loading => "loading",
+        RepairStage.Lifting => "lifting",
         _ => throw new ArgumentOutOfRangeException(nameof(stage), stage, "Not a stage."),
     };
-
-    private static void WriteKnown(Utf8JsonWriter json, ReadOnlySpan<byte> name, long value)
-    {
-        if (value < 0)
-        {
-            json.WriteNull(name);
-        }
-        else
-        {
-            json.WriteNumber(name, value);
-        }
-    }
 }

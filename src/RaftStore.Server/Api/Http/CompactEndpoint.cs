@@ -1,4 +1,4 @@
-using System.Text.Json;
+using RaftStore.Contracts;
 using RaftStore.Kv.Commands;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
@@ -12,61 +12,18 @@ internal sealed class CompactEndpoint(KvService store, BodyReader bodies, Common
     /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        QueryReader query = new(request.Target.Query);
-        if (query.Next())
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {
-            return KvParameterNames.Unknown(query.Name);
+            return malformed;
         }
 
-        using BodyBuffer body = bodies.NewBuffer();
-        if (await bodies.ReadJsonAsync(context, request.Route, body) is { } unread)
+        (CompactRequest body, Problem? invalid) = await bodies.ReadJsonAsync<CompactRequest>(context, request);
+        if (invalid is not null || body.Revision < 0)
         {
-            return unread;
+            return invalid ?? JsonBody.Invalid("'revision' must not be negative.");
         }
 
-        if (!TryParse(body.Bytes.Span, out long revision))
-        {
-            return new Problem(ProblemType.InvalidRequest, "The body must be {\"revision\":N}, where N is a whole number.");
-        }
-
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new CompactCommand(revision));
-        if (outcome.Problem is { } refused)
-        {
-            return refused;
-        }
-
-        common.Apply(context.Response, outcome.Result.Revision);
-        WriteResponse(context.Response, outcome.Result.Revision, revision);
-        return null;
-    }
-
-    /// <summary>Writes the response to a request that has compacted.</summary>
-    public static void WriteResponse(HttpResponse response, long revision, long compactedRevision)
-    {
-        ShortJson body = default;
-        body.Append("{\"revision\":"u8);
-        body.Append(revision);
-        body.Append(",\"compactedRevision\":"u8);
-        body.Append(compactedRevision);
-        body.Append("}"u8);
-        WholeBody.Write(response, MediaTypes.Json, body.Written);
-    }
-
-    private static bool TryParse(ReadOnlySpan<byte> body, out long revision)
-    {
-        revision = 0;
-        Utf8JsonReader json = new(body);
-        try
-        {
-            return json.Read() && json.TokenType == JsonTokenType.StartObject
-                && json.Read() && json.TokenType == JsonTokenType.PropertyName && json.ValueTextEquals("revision"u8)
-                && json.Read() && json.TokenType == JsonTokenType.Number && json.TryGetInt64(out revision) && revision >= 0
-                && json.Read() && json.TokenType == JsonTokenType.EndObject
-                && !json.Read();
-        }
-        catch (Exception exception) when (exception is JsonException or InvalidOperationException)
-        {
-            return false;
-        }
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new CompactCommand(body.Revision));
+        return outcome.Problem ?? common.WriteJson(context.Response, new CompactResponse(outcome.Result.Revision, body.Revision), outcome.Result.Revision);
     }
 }

@@ -1,4 +1,5 @@
 using RaftStore.Cluster.Faults;
+using RaftStore.Contracts;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
@@ -17,23 +18,22 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
             return new Problem(ProblemType.NotFound, "Fault injection is off on this node: start it with --enable-fault-injection.");
         }
 
-        QueryReader query = new(request.Target.Query);
-        if (query.Next())
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {
-            return KvParameterNames.Unknown(query.Name);
+            return malformed;
         }
 
         string method = context.Request.Method;
         FaultPlan plan = faults.Plan;
         if (HttpMethods.IsPost(method))
         {
-            using BodyBuffer body = bodies.NewBuffer();
-            if (await bodies.ReadJsonAsync(context, request.Route, body) is { } unread)
+            (FaultsRequest body, Problem? invalid) = await bodies.ReadJsonAsync<FaultsRequest>(context, request);
+            if (invalid is not null)
             {
-                return unread;
+                return invalid;
             }
 
-            if ((FaultsJson.Parse(body.Bytes, out FaultChange change) ?? CheckPeers(ByName(change))) is { } refused)
+            if ((FaultsJson.Validate(body, out FaultChange change) ?? CheckPeers(ByName(change))) is { } refused)
             {
                 return refused;
             }
@@ -45,10 +45,7 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
             plan = faults.Change(_ => FaultPlan.None);
         }
 
-        byte[] answer = FaultsJson.Format(plan, faults.FramesDropped, faults.FramesDelayed);
-        common.Apply(context.Response);
-        WholeBody.Write(context.Response, MediaTypes.Json, answer);
-        return null;
+        return common.WriteJson(context.Response, FaultsJson.From(plan, faults.FramesDropped, faults.FramesDelayed));
     }
 
     /// <summary>Replaces the ids of members by their names.</summary>

@@ -1,52 +1,220 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.Runtime.InteropServices;
 using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using RaftStore.Contracts;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Parses JSON documents from request bodies.</summary>
+/// <summary>Limits on the shape of a request body.</summary>
+/// <param name="MaxItems">The most items of all lists together. It keeps a long body from becoming millions of objects.</param>
+/// <param name="Items">What error messages call those items.</param>
+/// <param name="RepeatedField">The error type for a field that appears twice; null for an invalid request.</param>
+internal sealed record JsonLimits(int MaxDepth = 4, int MaxItems = int.MaxValue, string Items = "list items", ProblemType? RepeatedField = null)
+{
+    public static readonly JsonLimits Default = new();
+}
+
+/// <summary>Reads and writes the records of <see cref="ApiJson"/> as request and response bodies.</summary>
 internal static class JsonBody
 {
-    /// <summary>Reads the members of a JSON object.</summary>
-    /// <param name="body">The bytes.</param>
-    /// <param name="maxDepth">How deeply it may be nested.</param>
-    /// <param name="take">Receives each member. Returns what is wrong with it, or null.</param>
-    /// <param name="twice">The error type for a name that appears twice; null for an invalid request.</param>
-    /// <returns>The first error, or null.</returns>
-    public static Problem? ReadObject(ReadOnlyMemory<byte> body, int maxDepth, Func<JsonProperty, Problem?> take, ProblemType? twice = null)
+    private static readonly JsonSerializerOptions Options = CreateOptions();
+
+    /// <summary>Reads and parses the body of a request.</summary>
+    /// <returns>The record, which is only valid if there is no error.</returns>
+    public static async ValueTask<(T Body, Problem? Problem)> ReadJsonAsync<T>(
+        this BodyReader bodies, HttpContext context, ApiRequest request, JsonLimits? limits = null)
     {
+        using BodyBuffer buffer = bodies.NewBuffer();
+        T body = default!;
+        Problem? problem = await bodies.ReadJsonAsync(context, request.Route, buffer) ?? Parse(buffer.Bytes.Span, out body, limits);
+        return (body, problem);
+    }
+
+    /// <summary>Parses a request body. Refuses unknown, repeated and missing fields, nulls, and values of the wrong type.</summary>
+    /// <returns>An error that names the field, or null.</returns>
+    public static Problem? Parse<T>(ReadOnlySpan<byte> json, out T body, JsonLimits? limits = null)
+    {
+        body = default!;
         try
         {
-            using JsonDocument document = JsonDocument.Parse(body, new JsonDocumentOptions { MaxDepth = maxDepth });
-            if (document.RootElement.ValueKind != JsonValueKind.Object)
-            {
-                return new Problem(ProblemType.InvalidRequest, "The body must be a JSON object.");
-            }
-
-            HashSet<string> names = new(StringComparer.Ordinal);
-            foreach (JsonProperty property in document.RootElement.EnumerateObject())
-            {
-                if (!names.Add(property.Name))
-                {
-                    return new Problem(twice ?? ProblemType.InvalidRequest, $"'{property.Name}' appears twice.");
-                }
-
-                if (take(property) is { } refused)
-                {
-                    return refused;
-                }
-            }
-
-            return null;
+            Problem? problem = new ShapeCheck(json, limits ?? JsonLimits.Default).Next(typeof(T), field: null);
+            body = problem is null ? JsonSerializer.Deserialize(json, TypeInfo<T>())! : body;
+            return problem;
+        }
+        catch (Exception exception) when (exception is InvalidOperationException || exception.InnerException is InvalidOperationException)
+        {
+            return Invalid("A name or a string in the body is not valid UTF-8, or has half of a surrogate pair.");
         }
         catch (JsonException exception)
         {
-            return new Problem(ProblemType.InvalidRequest, $"The body is not a JSON object: {exception.Message}");
+            return Invalid($"The body is not valid JSON: {exception.Message}");
         }
-        catch (InvalidOperationException)
+    }
+
+    /// <summary>Writes a whole response, with the common headers.</summary>
+    /// <param name="revision">The store's revision that the response refers to; null for this node's latest.</param>
+    /// <returns>Null, which is what a handler returns after it has responded.</returns>
+    public static Problem? WriteJson<T>(this CommonHeaders common, HttpResponse response, T body, long? revision = null)
+    {
+        if (revision is { } known)
         {
-            // The parser finds invalid text in a well-formed document only when it reads that text.
-            return new Problem(ProblemType.InvalidRequest,
-                "The body is not a JSON object: a name or a string in it is not valid UTF-8, or has half of a surrogate pair.");
+            common.Apply(response, known);
         }
+        else
+        {
+            common.Apply(response);
+        }
+
+        WholeBody.Write(response, MediaTypes.Json, JsonSerializer.SerializeToUtf8Bytes(body, TypeInfo<T>()));
+        return null;
+    }
+
+    /// <summary>The error for a body that breaks a rule.</summary>
+    public static Problem Invalid(string detail) => new(ProblemType.InvalidRequest, detail);
+
+    /// <summary>A client's text, cut to a length that fits into an error message.</summary>
+    public static string Truncate(string text) => text.Length <= 64 ? text : string.Concat(text.AsSpan(0, 64), "…");
+
+    /// <summary>Decodes a key or value of a parsed body from base64, in place.</summary>
+    /// <returns>False if it is not base64.</returns>
+    public static bool TryDecodeBase64(ref ReadOnlyMemory<byte> bytes)
+    {
+        bool isValid = Base64.DecodeFromUtf8InPlace(MemoryMarshal.AsMemory(bytes).Span, out int length) == OperationStatus.Done;
+        bytes = bytes[..length];
+        return isValid;
+    }
+
+    private static JsonTypeInfo<T> TypeInfo<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
+
+    private static JsonSerializerOptions CreateOptions()
+    {
+        JsonSerializerOptions options = new(ApiJson.Default.Options)
+        {
+            Converters = { new UndecodedBytesConverter(), new UtcTimeConverter() },
+            TypeInfoResolver = ApiJson.Default.WithAddedModifier(static type =>
+            {
+                // A learner has this field even if it is null, and a voter never has it.
+                if (type.Type == typeof(ClusterMember))
+                {
+                    type.Properties.Single(field => field.Name == "replaces").ShouldSerialize = static (member, _) => ((ClusterMember)member).Role == "learner";
+                }
+            }),
+        };
+        options.MakeReadOnly();
+        return options;
+    }
+
+    /// <summary>Compares a document with a record's generated metadata, before any object is created. The serializer's own strict mode is not enough: it
+    /// takes null for an absent field, has no limit on lists, and its errors name .NET types instead of the fields to use.</summary>
+    private ref struct ShapeCheck(ReadOnlySpan<byte> json, JsonLimits limits)
+    {
+        private Utf8JsonReader _reader = new(json, new JsonReaderOptions { MaxDepth = limits.MaxDepth });
+        private int _items;
+
+        /// <summary>Checks the next value.</summary>
+        public Problem? Next(Type type, string? field)
+        {
+            _reader.Read();
+            return Check(Nullable.GetUnderlyingType(type) ?? type, field, isItem: false);
+        }
+
+        private static string Subject(string? field, bool isItem) => field is null ? "The body" : isItem ? $"Each item of '{field}'" : $"'{field}'";
+
+        private static string Names(IEnumerable<JsonPropertyInfo> fields) => string.Join(", ", fields.Select(field => field.Name));
+
+        private Problem? Check(Type type, string? field, bool isItem)
+        {
+            JsonTypeInfo info = Options.GetTypeInfo(type);
+            JsonTokenType token = _reader.TokenType;
+            string? expected;
+            switch (info.Kind)
+            {
+                case JsonTypeInfoKind.Object or JsonTypeInfoKind.Dictionary when token == JsonTokenType.StartObject:
+                    return CheckFields(info, field, isItem);
+                case JsonTypeInfoKind.Enumerable when token == JsonTokenType.StartArray:
+                    return CheckItems(info.ElementType!, field);
+                case JsonTypeInfoKind.None when type == typeof(JsonElement):
+                    // The handler checks the type. Invalid text must throw here, and not when the handler reads it.
+                    _ = token == JsonTokenType.String ? _reader.GetString() : null;
+                    _reader.Skip();
+                    return null;
+                case JsonTypeInfoKind.None:
+                    expected = Type.GetTypeCode(type) switch
+                    {
+                        TypeCode.Boolean => token is JsonTokenType.True or JsonTokenType.False ? null : "true or false",
+                        TypeCode.Int32 => token == JsonTokenType.Number && _reader.TryGetInt32(out _) ? null : "a whole number of at most 32 bits",
+                        TypeCode.Int64 => token == JsonTokenType.Number && _reader.TryGetInt64(out _) ? null : "a whole number of at most 64 bits",
+                        TypeCode.Double => token == JsonTokenType.Number ? null : "a number",
+                        _ => token == JsonTokenType.String ? null : "a string",
+                    };
+                    break;
+                default:
+                    expected = info.Kind == JsonTypeInfoKind.Enumerable ? "a list" : "a JSON object";
+                    break;
+            }
+
+            return expected is null ? null : Invalid($"{Subject(field, isItem)} must be {expected}.");
+        }
+
+        private Problem? CheckFields(JsonTypeInfo info, string? field, bool isItem)
+        {
+            HashSet<string> names = [];
+            while (_reader.Read() && _reader.TokenType == JsonTokenType.PropertyName)
+            {
+                string name = _reader.GetString()!;
+                if ((info.ElementType ?? info.Properties.FirstOrDefault(known => known.Name == name)?.PropertyType) is not { } type)
+                {
+                    return Invalid($"{Subject(field, isItem)} cannot have '{Truncate(name)}'. Use {Names(info.Properties)}.");
+                }
+
+                if (!names.Add(name))
+                {
+                    return new Problem(limits.RepeatedField ?? ProblemType.InvalidRequest, $"'{Truncate(name)}' appears twice.");
+                }
+
+                if (Next(type, name) is { } problem)
+                {
+                    return problem;
+                }
+            }
+
+            return info.Properties.FirstOrDefault(known => known.IsRequired && !names.Contains(known.Name)) is { } missing
+                ? Invalid($"'{missing.Name}' is missing. {Subject(field, isItem)} needs {Names(info.Properties.Where(known => known.IsRequired))}.") : null;
+        }
+
+        private Problem? CheckItems(Type type, string? field)
+        {
+            Problem? problem = null;
+            while (problem is null && _reader.Read() && _reader.TokenType != JsonTokenType.EndArray)
+            {
+                problem = ++_items > limits.MaxItems ? Invalid($"The body may have {limits.MaxItems} {limits.Items} in all.") : Check(type, field, isItem: true);
+            }
+
+            return problem;
+        }
+    }
+
+    /// <summary>Reads a key or value as the UTF-8 of its string. Whether that is base64 depends on a field that may come later in the body.</summary>
+    private sealed class UndecodedBytesConverter : JsonConverter<ReadOnlyMemory<byte>>
+    {
+        public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+        {
+            byte[] bytes = new byte[reader.ValueSpan.Length];
+            return bytes.AsMemory(0, reader.CopyString(bytes));
+        }
+
+        public override void Write(Utf8JsonWriter writer, ReadOnlyMemory<byte> value, JsonSerializerOptions options) => writer.WriteStringValue(value.Span);
+    }
+
+    /// <summary>Writes times with <c>Z</c> instead of <c>+00:00</c>.</summary>
+    private sealed class UtcTimeConverter : JsonConverter<DateTimeOffset>
+    {
+        public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) => reader.GetDateTimeOffset();
+
+        public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) => writer.WriteStringValue(value.UtcDateTime);
     }
 }

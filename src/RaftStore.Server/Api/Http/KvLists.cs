@@ -1,5 +1,7 @@
 using System.Buffers;
+using System.Globalization;
 using System.IO.Pipelines;
+using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Connections;
@@ -78,16 +80,8 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
             ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
     }
 
-    private static void WriteCount(HttpResponse response, long revision, long count)
-    {
-        ShortJson body = default;
-        body.Append("{\"revision\":"u8);
-        body.Append(revision);
-        body.Append(",\"count\":"u8);
-        body.Append(count);
-        body.Append("}"u8);
-        WholeBody.Write(response, MediaTypes.Json, body.Written);
-    }
+    private static void WriteCount(HttpResponse response, long revision, long count) => WholeBody.Write(
+        response, MediaTypes.Json, Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"count":{{count}}}""")));
 
     private static void WritePageHead(PipeWriter writer, in RangeExtent page, long revision, ulong digest)
     {
@@ -99,7 +93,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
         if (page.More)
         {
             writer.Write(",\"cursor\":"u8);
-            writer.WriteUtf8String(System.Text.Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()));
+            writer.WriteUtf8String(Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()));
         }
 
         writer.Write(",\"items\":["u8);

@@ -1,9 +1,7 @@
 using System.Globalization;
-using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
-using RaftStore.Server.Api.Http.Leases;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
@@ -144,7 +142,7 @@ internal static class KvRequestParser
                 into.MinRevision = long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long minRevision) ? minRevision : -1;
                 return into.MinRevision >= 0 ? null : Invalid("'min_revision' must be a whole number.");
             case KvParameters.MaxStaleness:
-                into.MaxStalenessMs = Quantities.TryParseDuration(query.Value, out long maxStalenessMs) ? maxStalenessMs : null;
+                into.MaxStalenessMs = ApiDuration.TryParse(query.Value, out long maxStalenessMs) ? maxStalenessMs : null;
                 return into.MaxStalenessMs is not null ? null : Invalid("'max_staleness' must be a whole number with ms, s, m or h.");
             case KvParameters.FromRevision:
                 into.FromRevision = long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long from) ? from : 0;
@@ -153,12 +151,12 @@ internal static class KvRequestParser
                 into.Filter = query.Value.ToString();
                 return into.Filter is "put" or "delete" ? null : Invalid("'filter' must be put or delete, and leaves out everything else.");
             case KvParameters.Progress:
-                into.ProgressMs = Quantities.TryParseDuration(query.Value, out long progressMs) ? progressMs : null;
+                into.ProgressMs = ApiDuration.TryParse(query.Value, out long progressMs) ? progressMs : null;
                 return into.ProgressMs is not null ? null : Invalid("'progress' must be a whole number with ms, s, m or h.");
             case KvParameters.Ttl:
-                bool isTtl = Quantities.TryParseDuration(query.Value, out long ttlMs) && KvLease.IsTtl(ttlMs);
+                Problem? invalidTtl = TimeToLive.Parse(query.Value, ProblemType.InvalidParameter, out long ttlMs);
                 into.Lease = PutLease.WithTtl(ttlMs);
-                return isTtl ? null : TimeToLive.Invalid("ttl", ProblemType.InvalidParameter);
+                return invalidTtl;
             case KvParameters.Lease:
                 into.Lease = PutLease.Of(long.TryParse(query.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long lease) ? lease : 0);
                 return lease != 0 ? null : Invalid("'lease' must be the id of a lease, a whole number other than 0.");

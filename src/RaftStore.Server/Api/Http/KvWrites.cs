@@ -1,6 +1,8 @@
 using System.Buffers;
+using System.Globalization;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
+using System.Text.Unicode;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node;
@@ -13,6 +15,9 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Writes and deletes keys. A value is copied once, from the socket's buffer into the command for the node.</summary>
 internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders common)
 {
+    /// <summary>Enough for a response with two numbers of 20 characters.</summary>
+    private const int MaxShortBytes = 64;
+
     /// <summary>Answers <c>PUT</c> for a key.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> PutAsync(HttpContext context, KvRequest request)
@@ -117,16 +122,14 @@ internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders
         writer.Write("}"u8);
     }
 
+    /// <summary>Formats the usual response on the stack, so that a write allocates nothing for it.</summary>
     private static void WriteShort(HttpResponse response, in KvResult result, bool isPut)
     {
-        ShortJson body = default;
-        body.Append("{\"revision\":"u8);
-        body.Append(result.Revision);
-        body.Append(isPut ? ",\"version\":"u8 : ",\"deleted\":"u8);
-        body.Append(isPut ? result.Version : result.Deleted);
-        body.Append("}"u8);
-        response.ContentLength = body.Written.Length;
-        response.BodyWriter.Write(body.Written);
+        Span<byte> body = stackalloc byte[MaxShortBytes];
+        (string name, long number) = isPut ? ("version", result.Version) : ("deleted", result.Deleted);
+        Utf8.TryWrite(body, CultureInfo.InvariantCulture, $$"""{"revision":{{result.Revision}},"{{name}}":{{number}}}""", out int length);
+        response.ContentLength = length;
+        response.BodyWriter.Write(body[..length]);
     }
 
     private static void WriteNumbers(PipeWriter writer, in KvResult result, bool isPut)

@@ -1,7 +1,6 @@
-using System.Text.Json;
+using RaftStore.Contracts;
 using RaftStore.Node;
 using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Members;
@@ -30,21 +29,16 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return malformed;
         }
 
-        bool isRemoval = HttpMethods.IsDelete(context.Request.Method);
-        MemberRequest asked = MemberRequest.Empty;
-        if (!isRemoval)
+        NodeId id = NodeId.None;
+        if (HttpMethods.IsDelete(context.Request.Method))
         {
-            (asked, Problem? unread) = await ReadAsync(context, request);
-            if ((unread ?? asked.CheckChange()) is { } refused)
-            {
-                return refused;
-            }
+            return members.Find(MemberIn(request.Target), out id) ?? Respond(context, await members.RemoveAsync(request.Call, id, force));
         }
 
-        return members.Find(MemberIn(request.Target), out NodeId id) is { } unknown
-            ? unknown
-            : Answer(context,
-                await (isRemoval ? members.RemoveAsync(request.Call, id, force) : members.MoveAsync(request.Call, id, asked.Peer, asked.Client, force)));
+        (UpdateMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<UpdateMemberRequest>(context, request);
+        string? peer = null;
+        return invalid ?? MembersJson.ValidateAddresses(body.Peer, body.Client, out peer) ?? members.Find(MemberIn(request.Target), out id)
+            ?? Respond(context, await members.MoveAsync(request.Call, id, peer, body.Client, force));
     }
 
     /// <summary>Gives a learner a vote.</summary>
@@ -52,7 +46,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     {
         NodeId id = NodeId.None;
         return QueryReader.ParseFlag(request.Target, known: null, out _) ?? members.Find(MemberIn(request.Target), out id)
-            ?? Answer(context, await members.PromoteAsync(request.Call, id));
+            ?? Respond(context, await members.PromoteAsync(request.Call, id));
     }
 
     /// <summary>Repairs a member. Answers 200 once it serves again, or 202 with the progress; the repair then continues in the background.</summary>
@@ -77,16 +71,9 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         RepairStatus repair = outcome.Outcome.Repair;
         bool isDone = outcome.Outcome.Result == AdminResult.Done;
         context.Response.StatusCode = isDone ? StatusCodes.Status200OK : StatusCodes.Status202Accepted;
-        Write(context.Response, json =>
-        {
-            json.WriteString("id"u8, id.ToString());
-            json.WriteString("name"u8, outcome.Members.Find(id)?.Name);
-            json.WriteString("stage"u8, isDone ? "done"u8 : ClusterEndpoints.StageName(repair.Stage));
-            json.WriteNumber("snapshotIndex"u8, repair.Index);
-            json.WriteNumber("receivedBytes"u8, repair.ReceivedBytes);
-            json.WriteNumber("lengthBytes"u8, repair.LengthBytes);
-        });
-        return null;
+        return common.WriteJson(context.Response, new RepairProgress(
+            isDone ? "done" : ClusterEndpoints.StageName(repair.Stage), repair.Index, repair.ReceivedBytes, repair.LengthBytes,
+            id.ToString(), outcome.Members.Find(id)?.Name));
     }
 
     /// <summary>Answers <c>POST /v1/cluster/transfer</c>.</summary>
@@ -97,9 +84,9 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return malformed;
         }
 
-        (MemberRequest asked, Problem? unread) = await ReadAsync(context, request);
+        (TransferLeadershipRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransferLeadershipRequest>(context, request);
         NodeId to = NodeId.None;
-        if ((unread ?? (asked.To is null ? null : members.Find(asked.To, out to))) is { } refused)
+        if ((invalid ?? (body.To is null ? null : members.Find(body.To, out to))) is { } refused)
         {
             return refused;
         }
@@ -111,8 +98,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         }
 
         string? leader = outcome.Members.Find(outcome.Outcome.Result == AdminResult.Unchanged ? to : outcome.Outcome.Member)?.Name;
-        Write(context.Response, json => json.WriteString("leader"u8, leader));
-        return null;
+        return common.WriteJson(context.Response, new TransferLeadershipResponse(leader));
     }
 
     private static string MemberIn(RequestTarget target)
@@ -122,18 +108,6 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         return Uri.UnescapeDataString((slash < 0 ? rest : rest[..slash]).ToString());
     }
 
-    private async ValueTask<(MemberRequest Asked, Problem? Problem)> ReadAsync(HttpContext context, ApiRequest request)
-    {
-        using BodyBuffer body = bodies.NewBuffer();
-        if (await bodies.ReadJsonAsync(context, request.Route, body) is { } unread)
-        {
-            return (MemberRequest.Empty, unread);
-        }
-
-        Problem? malformed = MemberRequest.Parse(body.Bytes, out MemberRequest asked);
-        return (asked, malformed);
-    }
-
     private async ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request, NodeId replaces)
     {
         if (QueryReader.ParseFlag(request.Target, "force", out bool force) is { } malformed)
@@ -141,52 +115,11 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return malformed;
         }
 
-        (MemberRequest asked, Problem? unread) = await ReadAsync(context, request);
-        if ((unread ?? asked.CheckAddition()) is { } refused)
-        {
-            return refused;
-        }
-
-        NewMember added = new(asked.Name!, asked.Peer!, asked.Client, asked.Promote ?? true, asked.Instance);
-        return Answer(context, await members.AddAsync(request.Call, added, replaces, force));
+        (AddMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<AddMemberRequest>(context, request);
+        NewMember added = default!;
+        return invalid ?? MembersJson.Validate(body, out added) ?? Respond(context, await members.AddAsync(request.Call, added, replaces, force));
     }
 
-    /// <summary>Answers with the members after the change.</summary>
-    private Problem? Answer(HttpContext context, MemberOutcome outcome)
-    {
-        if (outcome.Problem is null)
-        {
-            Write(context.Response, json => WriteMembers(json, outcome.Members, outcome.Outcome.Member));
-        }
-
-        return outcome.Problem;
-    }
-
-    /// <summary>Writes what a joining node needs: its id, the cluster's id, and the encoded configuration.</summary>
-    private void WriteMembers(Utf8JsonWriter json, Configuration configuration, NodeId member)
-    {
-        json.WriteString("id"u8, member.ToString());
-        json.WriteString("name"u8, configuration.Find(member)?.Name);
-        json.WriteString("clusterId"u8, host.Cluster.ToString());
-        json.WriteStartArray("members"u8);
-        foreach (Member one in configuration.Members)
-        {
-            json.WriteStartObject();
-            json.WriteString("id"u8, one.Id.ToString());
-            json.WriteString("name"u8, one.Name);
-            json.WriteString("role"u8, configuration.IsVoter(one.Id) ? "voter"u8 : "learner"u8);
-            json.WriteString("peer"u8, one.PeerAddress);
-            json.WriteString("client"u8, one.ClientAddress);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteBase64String("configuration"u8, ConfigurationCodec.Encode(configuration));
-    }
-
-    private void Write(HttpResponse response, Action<Utf8JsonWriter> write)
-    {
-        common.Apply(response);
-        WholeBody.WriteJson(response, write);
-    }
+    private Problem? Respond(HttpContext context, MemberOutcome outcome) =>
+        outcome.Problem ?? common.WriteJson(context.Response, MembersJson.From(host.Cluster, outcome.Members, outcome.Outcome.Member));
 }

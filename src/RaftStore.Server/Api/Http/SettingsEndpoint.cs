@@ -1,5 +1,5 @@
+using System.Text.Json;
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -12,52 +12,23 @@ internal sealed class SettingsEndpoint(KvService store, BodyReader bodies, Commo
     /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        bool isChange = HttpMethods.IsPatch(context.Request.Method);
-        if (ParseStale(request.Target, !isChange, out bool isStale) is { } malformed)
+        if (!HttpMethods.IsPatch(context.Request.Method))
+        {
+            return ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query)
+                ?? Write(context, await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale)));
+        }
+
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {
             return malformed;
         }
 
+        (Dictionary<string, JsonElement> body, Problem? invalid) =
+            await bodies.ReadJsonAsync<Dictionary<string, JsonElement>>(context, request, SettingsJson.Limits);
         List<KvSettingChange> changes = [];
-        if (isChange)
-        {
-            using BodyBuffer body = bodies.NewBuffer();
-            if ((await bodies.ReadJsonAsync(context, request.Route, body) ?? SettingsJson.Parse(body.Bytes, out changes)) is { } refused)
-            {
-                return refused;
-            }
-        }
-
-        ReadOutcome read = isChange
-            ? await store.ChangeSettingsAsync(request.Call, changes) : await store.ReadAsync(request.Call, new ReadConstraints(isStale));
-        return read.Problem ?? Write(context, read.View!);
+        return invalid ?? SettingsJson.Validate(body, changes) ?? Write(context, await store.ChangeSettingsAsync(request.Call, changes));
     }
 
-    private static Problem? ParseStale(RequestTarget target, bool isRead, out bool stale)
-    {
-        stale = false;
-        QueryReader query = new(target.Query);
-        while (query.Next())
-        {
-            if (!isRead || query.Name is not "consistency")
-            {
-                return KvParameterNames.Unknown(query.Name);
-            }
-
-            stale = query.Value is "stale";
-            if (!stale && query.Value is not "linearizable")
-            {
-                return new Problem(ProblemType.InvalidParameter, "'consistency' must be linearizable or stale.");
-            }
-        }
-
-        return null;
-    }
-
-    private Problem? Write(HttpContext context, KvView view)
-    {
-        common.Apply(context.Response, view.Revision);
-        WholeBody.Write(context.Response, MediaTypes.Json, SettingsJson.Format(view.Limits));
-        return null;
-    }
+    private Problem? Write(HttpContext context, ReadOutcome read) =>
+        read.Problem ?? common.WriteJson(context.Response, SettingsJson.From(read.View!.Limits), read.View.Revision);
 }

@@ -1,7 +1,6 @@
-using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
-using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Services.Errors;
 
@@ -11,56 +10,32 @@ namespace RaftStore.Server.Api.Http;
 /// not set is 0, or "none" for a time. <c>quotaBytes</c> shows the quota in force.</summary>
 internal static class SettingsJson
 {
-    /// <summary>No setting is a nested object, so deeper documents are refused early.</summary>
-    private const int MaxDepth = 4;
+    public static readonly JsonLimits Limits = new(RepeatedField: ProblemType.InvalidSetting);
 
     private const string NoDuration = "none";
 
     private static IEnumerable<KvSetting> Settable => KvSetting.All.Where(setting => !setting.IsAutomatic);
 
-    /// <summary>Formats all settings.</summary>
-    public static byte[] Format(KvLimits limits)
+    /// <summary>All settings with their values.</summary>
+    public static Dictionary<string, JsonElement> From(KvLimits limits) => Settable.ToDictionary(setting => setting.Name, setting =>
     {
-        ArrayBufferWriter<byte> buffer = new(256);
-        using Utf8JsonWriter json = new(buffer);
-        json.WriteStartObject();
-        foreach (KvSetting setting in Settable)
-        {
-            long value = setting.ValueIn(limits);
-            if (setting.Unit == KvSettingUnit.Milliseconds)
-            {
-                json.WriteString(setting.Name, value == KvLimits.None ? NoDuration : Quantities.FormatDuration(value));
-            }
-            else
-            {
-                json.WriteNumber(setting.Name, setting.Name == "quotaBytes" ? limits.EffectiveQuotaBytes : value == KvLimits.None ? 0 : value);
-            }
-        }
+        long value = setting.Name == "quotaBytes" ? limits.EffectiveQuotaBytes : setting.ValueIn(limits);
+        return setting.Unit == KvSettingUnit.Milliseconds
+            ? JsonSerializer.SerializeToElement(value == KvLimits.None ? NoDuration : ApiDuration.Format(value), ApiJson.Default.String)
+            : JsonSerializer.SerializeToElement(value == KvLimits.None ? 0 : value, ApiJson.Default.Int64);
+    });
 
-        json.WriteEndObject();
-        json.Flush();
-        return buffer.WrittenSpan.ToArray();
-    }
+    /// <summary>Checks the names and ranges of new values, and adds them to <paramref name="changes"/>.</summary>
+    /// <returns>The first error, or null.</returns>
+    public static Problem? Validate(Dictionary<string, JsonElement> body, List<KvSettingChange> changes) => body.Count == 0
+        ? new Problem(ProblemType.InvalidSetting, $"The body has no setting. The settings are {string.Join(", ", Settable.Select(setting => setting.Name))}.")
+        : body.Select(field => Add(field.Key, field.Value, changes)).FirstOrDefault(problem => problem is not null);
 
-    /// <summary>Parses the settings to change.</summary>
-    /// <returns>The error, or null.</returns>
-    public static Problem? Parse(ReadOnlyMemory<byte> body, out List<KvSettingChange> changes)
+    private static Problem? Add(string name, JsonElement json, List<KvSettingChange> changes)
     {
-        List<KvSettingChange> read = [];
-        changes = read;
-        if (JsonBody.ReadObject(body, MaxDepth, property => Add(property, read), ProblemType.InvalidSetting) is { } problem)
+        if (KvSetting.Find(name) is not { } setting)
         {
-            return problem;
-        }
-
-        return changes.Count > 0 ? null : new Problem(ProblemType.InvalidSetting, $"The body has no setting. The settings are {Names()}.");
-    }
-
-    private static Problem? Add(JsonProperty property, List<KvSettingChange> changes)
-    {
-        if (KvSetting.Find(property.Name) is not { } setting)
-        {
-            return new Problem(ProblemType.InvalidSetting, $"'{Shown(property.Name)}' is not a setting. GET /v1/cluster/settings lists them.");
+            return new Problem(ProblemType.InvalidSetting, $"'{JsonBody.Truncate(name)}' is not a setting. GET /v1/cluster/settings lists them.");
         }
 
         if (setting.IsAutomatic)
@@ -68,7 +43,7 @@ internal static class SettingsJson
             return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' follows --max-memory of the smallest voter. Set quotaBytes for a lower quota.");
         }
 
-        if (!TryRead(setting, property.Value, out long value) || !setting.Allows(value))
+        if (!TryRead(setting, json, out long value) || !setting.Allows(value))
         {
             string none = !setting.AllowsNone ? "" : setting.Unit == KvSettingUnit.Milliseconds ? $", or \"{NoDuration}\"" : ", or 0 for no limit";
             return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' must be {RangeOf(setting)}{none}.");
@@ -81,15 +56,13 @@ internal static class SettingsJson
     private static bool TryRead(KvSetting setting, JsonElement element, out long value)
     {
         value = KvLimits.None;
-        bool isDuration = setting.Unit == KvSettingUnit.Milliseconds;
-        if (setting.AllowsNone && element.GetRawText() == (isDuration ? $"\"{NoDuration}\"" : "0"))
+        if (setting.Unit == KvSettingUnit.Milliseconds)
         {
-            return true;
+            return element.ValueKind == JsonValueKind.String
+                && ((setting.AllowsNone && element.ValueEquals(NoDuration)) || ApiDuration.TryParse(element.GetString(), out value));
         }
 
-        return isDuration
-            ? element.ValueKind == JsonValueKind.String && Quantities.TryParseDuration(element.GetString(), out value)
-            : element.ValueKind == JsonValueKind.Number && element.TryGetInt64(out value);
+        return element.ValueKind == JsonValueKind.Number && ((setting.AllowsNone && element.GetRawText() == "0") || element.TryGetInt64(out value));
     }
 
     private static string RangeOf(KvSetting setting) => setting.Unit switch
@@ -97,12 +70,8 @@ internal static class SettingsJson
         KvSettingUnit.Bytes => string.Create(CultureInfo.InvariantCulture, $"a number of bytes from {setting.Min} to {setting.Max}"),
         KvSettingUnit.Percent => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Min} to {setting.Max}, in percent"),
         KvSettingUnit.Count => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Min} to {setting.Max}"),
-        KvSettingUnit.Milliseconds => $"a duration from \"{Quantities.FormatDuration(setting.Min)}\" to "
-            + $"\"{Quantities.FormatDuration(setting.Max)}\", such as \"500ms\", \"10s\", \"5m\" or \"1h\"",
+        KvSettingUnit.Milliseconds => $"a duration from \"{ApiDuration.Format(setting.Min)}\" to "
+            + $"\"{ApiDuration.Format(setting.Max)}\", such as \"500ms\", \"10s\", \"5m\" or \"1h\"",
         _ => throw new ArgumentOutOfRangeException(nameof(setting), setting.Unit, "Not a unit."),
     };
-
-    private static string Names() => string.Join(", ", Settable.Select(setting => setting.Name));
-
-    private static string Shown(string name) => name.Length <= 64 ? name : string.Concat(name.AsSpan(0, 64), "…");
 }

@@ -1,4 +1,4 @@
-using System.Text.Json;
+using RaftStore.Contracts;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
@@ -26,31 +26,31 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
     /// <summary>Handles <c>GET /v1/auth</c>.</summary>
     public ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(
-        QueryReader.ParseFlag(request.Target, known: null, out _) ?? Write(context, json => json.WriteBoolean("enabled"u8, auth.IsEnabled)));
+        QueryReader.ParseFlag(request.Target, known: null, out _) ?? Write(context, new AuthStatus(auth.IsEnabled)));
 
     /// <summary>Handles <c>POST /v1/auth/enable</c> and <c>/disable</c>.</summary>
     public async ValueTask<Problem?> SwitchAsync(HttpContext context, ApiRequest request, bool isOn) =>
         QueryReader.ParseFlag(request.Target, known: null, out _) ?? await auth.SwitchAsync(request.Call, isOn)
-        ?? Write(context, json => json.WriteBoolean("enabled"u8, isOn));
+        ?? Write(context, new AuthStatus(isOn));
 
     /// <summary>Handles <c>POST /v1/auth/login</c>.</summary>
     public async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request)
     {
-        AuthBody body = new();
-        if (await ReadAsync(context, request, body, "user", "password") is { } malformed)
+        (LoginRequest body, Problem? malformed) = await ReadAsync<LoginRequest>(context, request);
+        if (malformed is not null)
         {
             return malformed;
         }
 
-        (NewToken? made, Problem? refused) = await auth.LogInAsync(request.Call, body.User ?? "", body.Password ?? "");
-        return refused ?? Write(context, json => AuthJson.Write(json, made!));
+        (NewToken? made, Problem? refused) = await auth.LogInAsync(request.Call, body.User, body.Password);
+        return refused ?? Write(context, AuthJson.ToResponse(made!));
     }
 
     /// <summary>Handles <c>GET /v1/auth/users</c>.</summary>
     public async ValueTask<Problem?> ListUsersAsync(HttpContext context, ApiRequest request)
     {
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
-        return refused ?? Write(context, json => AuthJson.WriteAll(json, "users"u8, rules!.Accounts.Where(account => !account.IsToken)));
+        return refused ?? Write(context, new UserList([.. rules!.Accounts.Where(account => !account.IsToken).Select(AuthJson.ToUserInfo)]));
     }
 
     /// <summary>Handles <c>/v1/auth/users/{name}</c>.</summary>
@@ -63,11 +63,10 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
         if (HttpMethods.IsPut(context.Request.Method))
         {
-            AuthBody body = new();
-            return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition)
-                ?? await ReadAsync(context, request, body, "password", "roles")
+            (PutUserRequest body, Problem? invalid) = await ReadAsync<PutUserRequest>(context, request);
+            return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) ?? invalid
                 ?? await auth.PutUserAsync(request.Call, name, body.Password, body.Roles, condition.Kind)
-                ?? Write(context, json => json.WriteString("name"u8, name));
+                ?? Write(context, new NameResponse(name));
         }
 
         request = request with { Permission = RequiredPermission.Auth };
@@ -77,14 +76,14 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         }
 
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
-        return refused ?? (rules!.FindUser(name) is { } user ? Write(context, json => AuthJson.Write(json, user)) : NoUser(name));
+        return refused ?? (rules!.FindUser(name) is { } user ? Write(context, AuthJson.ToUserInfo(user)) : NoUser(name));
     }
 
     /// <summary>Handles <c>GET /v1/auth/roles</c>.</summary>
     public async ValueTask<Problem?> ListRolesAsync(HttpContext context, ApiRequest request)
     {
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
-        return refused ?? Write(context, json => AuthJson.WriteAll(json, "roles"u8, rules!.Roles));
+        return refused ?? Write(context, new RoleList([.. rules!.Roles.Select(AuthJson.ToRoleInfo)]));
     }
 
     /// <summary>Handles <c>/v1/auth/roles/{name}</c>.</summary>
@@ -103,22 +102,22 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
         if (isPut)
         {
-            AuthBody body = new();
-            return await ReadAsync(context, request, body, "permissions", "admin")
-                ?? await auth.ChangeAsync(request.Call, rules => new AuthDecision(
-                    new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [new AuthRole(name, body.Permissions, body.Admin)] }, null))
-                ?? Write(context, json => json.WriteString("name"u8, name));
+            (PutRoleRequest body, Problem? invalid) = await ReadAsync<PutRoleRequest>(context, request);
+            AuthRole changed = null!;
+            return invalid ?? AuthJson.Validate(body, name, out changed)
+                ?? await auth.ChangeAsync(request.Call, rules => new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [changed] }, null))
+                ?? Write(context, new NameResponse(name));
         }
 
         if (HttpMethods.IsDelete(context.Request.Method))
         {
             return await auth.ChangeAsync(request.Call,
                 rules => rules.FindRole(name) is { } role ? AuthService.RemoveRole(rules, role) : new AuthDecision(null, NoRole(name)))
-                ?? Write(context, json => json.WriteString("name"u8, name));
+                ?? Write(context, new NameResponse(name));
         }
 
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
-        return refused ?? (rules!.FindRole(name) is { } found ? Write(context, json => AuthJson.Write(json, found)) : NoRole(name));
+        return refused ?? (rules!.FindRole(name) is { } found ? Write(context, AuthJson.ToRoleInfo(found)) : NoRole(name));
     }
 
     /// <summary>Handles <c>/v1/auth/tokens</c>.</summary>
@@ -127,21 +126,18 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         if (!HttpMethods.IsPost(context.Request.Method))
         {
             (AuthView? rules, Problem? unread) = await ReadAsync(request);
-            return unread ?? Write(context, json => AuthJson.WriteAll(json, "tokens"u8, rules!.Accounts.Where(account => account.IsToken)));
+            return unread ?? Write(context, new TokenList([.. rules!.Accounts.Where(account => account.IsToken).Select(AuthJson.ToTokenInfo)]));
         }
 
-        AuthBody body = new();
-        if ((await ReadAsync(context, request, body, "name", "roles", "ttl") ?? AuthJson.CheckName(body.Name ?? "")) is { } malformed)
+        (CreateTokenRequest body, Problem? invalid) = await ReadAsync<CreateTokenRequest>(context, request);
+        long ttlMs = 0;
+        if ((invalid ?? AuthJson.Validate(body, out ttlMs)) is { } malformed)
         {
             return malformed;
         }
 
-        (NewToken? made, Problem? refused) = await auth.MakeTokenAsync(request.Call, body.Name!, body.Roles ?? [], body.LifeMs);
-        return refused ?? Write(context, json =>
-        {
-            json.WriteString("name"u8, body.Name);
-            AuthJson.Write(json, made!);
-        });
+        (NewToken? made, Problem? refused) = await auth.MakeTokenAsync(request.Call, body.Name, body.Roles ?? [], ttlMs);
+        return refused ?? Write(context, AuthJson.ToResponse(made!, body.Name));
     }
 
     /// <summary>Handles <c>DELETE /v1/auth/tokens/{name}</c>.</summary>
@@ -160,25 +156,18 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
             name = found.Name;
             return new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [found] }, null);
-        }) ?? Write(context, json => json.WriteString("name"u8, name));
+        }) ?? Write(context, new NameResponse(name));
     }
 
     private async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ApiRequest request) =>
         QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed ? (null, malformed) : await auth.ReadAsync(request.Call);
 
-    /// <summary>Reads a body that may have these fields.</summary>
-    private async ValueTask<Problem?> ReadAsync(HttpContext context, ApiRequest request, AuthBody into, params string[] fields)
-    {
-        using BodyBuffer body = bodies.NewBuffer();
-        return QueryReader.ParseFlag(request.Target, known: null, out _) ?? await bodies.ReadJsonAsync(context, request.Route, body)
-            ?? JsonBody.ReadObject(body.Bytes, maxDepth: 4, property => into.Take(property, fields));
-    }
+    private async ValueTask<(T Body, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request) =>
+        QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed ? (default!, malformed) : await bodies.ReadJsonAsync<T>(context, request);
 
-    private Problem? Write(HttpContext context, Action<Utf8JsonWriter> write)
+    private Problem? Write<T>(HttpContext context, T body)
     {
-        common.Apply(context.Response);
         context.Response.Headers.CacheControl = "no-store";
-        WholeBody.WriteJson(context.Response, write);
-        return null;
+        return common.WriteJson(context.Response, body);
     }
 }

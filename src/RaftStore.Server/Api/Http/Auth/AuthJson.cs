@@ -1,124 +1,112 @@
 using System.Buffers.Text;
 using System.Text;
-using System.Text.Json;
+using System.Text.Unicode;
+using RaftStore.Contracts;
+using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Services.Accounts;
-using RaftStore.Services.Audit;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
-/// <summary>Users, roles and tokens as JSON. Passwords and tokens are never written, but for a new token, once.</summary>
+/// <summary>Converts users, roles and tokens between the store's types and the API's. No secret leaves the store this way.</summary>
 internal static class AuthJson
 {
-    private static readonly string[] Bounds = ["key", "prefix", "start", "end"];
+    /// <summary>Ten years.</summary>
+    private const long MaxTokenTtlMs = 87_600L * 60 * 60 * 1000;
 
-    /// <summary>What the rights over the cluster are called.</summary>
-    public static IEnumerable<string> AdminNames => Rights.Select(right => NameOf(right));
+    /// <summary>By the value of <see cref="KeyAccess"/>.</summary>
+    private static readonly string[] AccessNames = ["", "read", "write", "readwrite"];
 
-    private static IEnumerable<AdminPermissions> Rights => Enum.GetValues<AdminPermissions>().Where(right => int.IsPow2((int)right));
-
-    /// <summary>The right with that name, or null.</summary>
-    public static AdminPermissions? FindAdminRight(string name) => Rights.Cast<AdminPermissions?>().FirstOrDefault(right => NameOf(right!.Value) == name);
+    private static readonly Dictionary<string, AdminPermissions> AdminByName =
+        Enum.GetValues<AdminPermissions>().Where(one => int.IsPow2((int)one)).ToDictionary(one => one.ToString().ToLowerInvariant());
 
     /// <summary>Checks the name of a user, a role or a token.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <returns>The error, or null.</returns>
     public static Problem? CheckName(string name) => AuthRecord.IsPlainName(name) ? null
-        : new Problem(ProblemType.InvalidRequest, $"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-'; '{name}' does not.");
+        : JsonBody.Invalid($"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-'; '{name}' does not.");
 
-    /// <summary>Reads one of the bounds of a range.</summary>
-    /// <param name="field">Its field, which may end in <c>64</c>.</param>
-    /// <param name="name">The field without that.</param>
-    /// <returns>False if it is none, or malformed.</returns>
-    public static bool TryReadBytes(string field, string text, out string name, out byte[] bytes)
+    /// <summary>Checks a request for a token.</summary>
+    /// <param name="ttlMs">0 for a token that never expires.</param>
+    /// <returns>The error, or null.</returns>
+    public static Problem? Validate(CreateTokenRequest body, out long ttlMs)
     {
-        bool isEncoded = field.EndsWith(KeysJson.BytesSuffix, StringComparison.Ordinal);
-        name = isEncoded ? field[..^KeysJson.BytesSuffix.Length] : field;
-        bytes = [];
-        if (!Bounds.Contains(name) || (isEncoded && !Base64Url.IsValid(text)))
-        {
-            return false;
-        }
-
-        bytes = isEncoded ? Base64Url.DecodeFromChars(text) : Encoding.UTF8.GetBytes(text);
-        return true;
+        ttlMs = 0;
+        return body.Ttl is null || (ApiDuration.TryParse(body.Ttl, out ttlMs) && ttlMs is > 0 and <= MaxTokenTtlMs)
+            ? CheckName(body.Name) : JsonBody.Invalid("'ttl' must be a whole number with ms, s, m or h, such as 720h, and at most 87600h.");
     }
 
-    /// <summary>Writes a list of records.</summary>
-    public static void WriteAll(Utf8JsonWriter json, ReadOnlySpan<byte> name, IEnumerable<AuthRecord> records)
+    /// <summary>Checks the permissions of a role.</summary>
+    /// <returns>The error, or null.</returns>
+    public static Problem? Validate(PutRoleRequest body, string name, out AuthRole role)
     {
-        json.WriteStartArray(name);
-        foreach (AuthRecord record in records)
+        KeyPermission?[] permissions = [.. (body.Permissions ?? []).Select(ToPermission)];
+        IReadOnlyList<string> admin = body.Admin ?? [];
+        role = new AuthRole(
+            name, [.. permissions.OfType<KeyPermission>()], admin.Aggregate(default(AdminPermissions), (all, one) => all | AdminByName.GetValueOrDefault(one)));
+        if (role.Permissions.Count < permissions.Length)
         {
-            json.WriteStartObject();
-            Write(json, record);
-            json.WriteEndObject();
+            return JsonBody.Invalid(
+                "Each of the 'permissions' needs \"access\": \"read\", \"write\" or \"readwrite\", and the keys: \"key\", \"prefix\", or \"start\" and "
+                + "\"end\". The forms \"key64\", \"prefix64\", \"start64\" and \"end64\" take base64url.");
         }
 
-        json.WriteEndArray();
+        return admin.All(AdminByName.ContainsKey) ? null : JsonBody.Invalid($"'admin' must be a list of these: {string.Join(", ", AdminByName.Keys)}.");
     }
 
-    /// <summary>Writes the fields of a user, a role or a token.</summary>
-    public static void Write(Utf8JsonWriter json, AuthRecord record)
-    {
-        json.WriteString("name"u8, record.Name);
-        if (record is AuthAccount account)
-        {
-            WriteTexts(json, "roles"u8, account.Roles);
-            if (account.IsToken)
-            {
-                WriteTime(json, account.ExpiresMs);
-            }
-            else
-            {
-                json.WriteBoolean("hasPassword"u8, account.Secret.Length > 0);
-            }
-        }
-        else if (record is AuthRole role)
-        {
-            json.WriteStartArray("permissions"u8);
-            foreach (KeyPermission permission in role.Permissions)
-            {
-                json.WriteStartObject();
-                KeysJson.Write(json, permission.Keys);
-                json.WriteString("access"u8, AuthBody.NameOf(permission.Access));
-                json.WriteEndObject();
-            }
+    public static UserInfo ToUserInfo(AuthAccount user) => new(user.Name, user.Roles, HasPassword: user.Secret.Length > 0);
 
-            json.WriteEndArray();
-            WriteTexts(json, "admin"u8, Rights.Where(right => role.Admin.HasFlag(right)).Select(NameOf));
+    public static TokenInfo ToTokenInfo(AuthAccount token) => new(token.Name, token.Roles, ToTime(token.ExpiresMs));
+
+    public static NewTokenResponse ToResponse(NewToken token, string? name = null) => new(token.Token, ToTime(token.ExpiresMs), name);
+
+    public static RoleInfo ToRoleInfo(AuthRole role) => new()
+    {
+        Name = role.Name,
+        Permissions = [.. role.Permissions.Select(ToRolePermission)],
+        Admin = [.. AdminByName.Where(one => role.Admin.HasFlag(one.Value)).Select(one => one.Key)],
+    };
+
+    private static DateTimeOffset? ToTime(long unixMs) => unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
+
+    private static RolePermission ToRolePermission(KeyPermission permission)
+    {
+        KeyRange keys = permission.Keys;
+        string access = AccessNames[(int)permission.Access];
+        (string? start, string? start64) = Encode(keys.Start.Span);
+        (string? end, string? end64) = keys.End is { } last ? Encode(last.Span) : default;
+        return keys switch
+        {
+            _ when keys.IsSameAs(KeyRange.Only(keys.Start)) => new(Key: start, Key64: start64) { Access = access },
+            _ when keys.IsSameAs(KeyRange.Prefix(keys.Start)) => new(Prefix: start, Prefix64: start64) { Access = access },
+            _ => new(Start: start, Start64: start64, End: end, End64: end64) { Access = access },
+        };
+    }
+
+    /// <returns>Null if the permission is malformed.</returns>
+    private static KeyPermission? ToPermission(RolePermission json)
+    {
+        bool isValid = true;
+        KeyRange? keys = (Decode(json.Key, json.Key64), Decode(json.Prefix, json.Prefix64), Decode(json.Start, json.Start64), Decode(json.End, json.End64)) switch
+        {
+            ({ Length: > 0 } key, null, null, null) => KeyRange.Only(key),
+            (null, { } prefix, null, null) => KeyRange.Prefix(prefix),
+            (null, null, { } start, null) => KeyRange.From(start),
+            (null, null, var start, { } end) => KeyRange.Between(start, end),
+            _ => null,
+        };
+        int access = Array.IndexOf(AccessNames, json.Access);
+        return isValid && access > 0 && keys is { IsEmpty: false } range ? new KeyPermission(range, (KeyAccess)access) : null;
+
+        byte[]? Decode(string? text, string? base64)
+        {
+            isValid &= base64 is null || (text is null && Base64Url.IsValid(base64));
+            byte[]? bytes = text is not null ? Encoding.UTF8.GetBytes(text) : isValid && base64 is not null ? Base64Url.DecodeFromChars(base64) : null;
+            isValid &= bytes is not { Length: > HardLimits.MaxKeyBytes };
+            return bytes;
         }
     }
 
-    /// <summary>Writes a new token.</summary>
-    public static void Write(Utf8JsonWriter json, NewToken made)
-    {
-        json.WriteString("token"u8, made.Token);
-        WriteTime(json, made.ExpiresMs);
-    }
-
-    private static string NameOf(AdminPermissions right) => right.ToString().ToLowerInvariant();
-
-    private static void WriteTexts(Utf8JsonWriter json, ReadOnlySpan<byte> name, IEnumerable<string> texts)
-    {
-        json.WriteStartArray(name);
-        foreach (string text in texts)
-        {
-            json.WriteStringValue(text);
-        }
-
-        json.WriteEndArray();
-    }
-
-    private static void WriteTime(Utf8JsonWriter json, long ms)
-    {
-        if (ms == 0)
-        {
-            json.WriteNull("expires"u8);
-        }
-        else
-        {
-            json.WriteString("expires"u8, DateTimeOffset.FromUnixTimeMilliseconds(ms).UtcDateTime);
-        }
-    }
+    private static (string? Text, string? Base64) Encode(ReadOnlySpan<byte> bytes) =>
+        Utf8.IsValid(bytes) ? (Encoding.UTF8.GetString(bytes), null) : (null, Base64Url.EncodeToString(bytes));
 }

@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Globalization;
 using System.IO.Pipelines;
-using System.Text.Json;
+using System.Text;
 using System.Text.Unicode;
-using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
@@ -38,7 +38,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         }
 
         ChangeOutcome outcome = await leases.RenewAsync(request.Call, id);
-        return outcome.Problem ?? WriteTerms(context, outcome.Result);
+        return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
     /// <summary>Answers <c>POST /v1/sessions</c>. A session is a lease that lives as long as results are remembered.</summary>
@@ -50,30 +50,27 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         }
 
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, IdempotentCommand.RememberedMs, IsSession: true));
-        return outcome.Problem ?? WriteTerms(context, outcome.Result);
+        return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
     private static Problem NotFound(string id) => new(ProblemType.LeaseNotFound, $"There is no lease {id}. It may have ended.");
 
+    private static bool TryParseId(string text, out long id) => long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0;
+
     private static Problem? ParseId(RequestTarget target, out long id)
     {
         string text = target.Path[Prefix.Length..].ToString().Split('/')[0];
-        return long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0
-            ? null : new Problem(ProblemType.LeaseNotFound, $"There is no lease '{text}': an id is a whole number other than 0.");
+        return TryParseId(text, out id) ? null : new Problem(ProblemType.LeaseNotFound, $"There is no lease '{text}': an id is a whole number other than 0.");
     }
 
+    /// <summary>Writes a <see cref="LeaseInfo"/> without its closing brace. Leases and their keys are streamed, because there can be millions.</summary>
     private static void WriteLease(PipeWriter writer, KvView view, KvLease lease)
     {
-        writer.Write("{\"id\":\""u8);
-        writer.WriteNumber(lease.Id);
-        writer.Write("\",\"ttl\":\""u8);
-        writer.Write(Ascii(Quantities.FormatDuration(lease.TtlMs)));
-        writer.Write("\",\"remaining\":\""u8);
-        writer.Write(Ascii(Quantities.FormatDuration(Math.Max(0, view.Table<LeasesView>().EndOf(lease) - view.ClusterTimeMs))));
-        writer.Write("\""u8);
+        string remaining = ApiDuration.Format(Math.Max(0, view.Table<LeasesView>().EndOf(lease) - view.ClusterTimeMs));
+        Encoding.ASCII.GetBytes(
+            string.Create(CultureInfo.InvariantCulture, $"{{\"id\":\"{lease.Id}\",\"ttl\":\"{ApiDuration.Format(lease.TtlMs)}\",\"remaining\":\"{remaining}\""),
+            writer);
     }
-
-    private static byte[] Ascii(string text) => System.Text.Encoding.ASCII.GetBytes(text);
 
     /// <summary>Writes the lease's keys, as plain strings only if all of them are valid UTF-8.</summary>
     private static async ValueTask WriteKeysAsync(PipeWriter writer, KvLease lease, bool utf8)
@@ -110,34 +107,17 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             return malformed;
         }
 
-        using BodyBuffer body = bodies.NewBuffer();
-        long ttlMs = 0;
-        long id = 0;
-        Problem? refused = await bodies.ReadJsonAsync(context, request.Route, body)
-            ?? JsonBody.ReadObject(body.Bytes, maxDepth: 2, property => Take(property, ref ttlMs, ref id))
-            ?? (ttlMs > 0 ? null : new Problem(ProblemType.InvalidRequest, "'ttl' is missing: how long the lease lives after each renewal, such as \"30s\"."));
+        (GrantLeaseRequest body, Problem? refused) = await bodies.ReadJsonAsync<GrantLeaseRequest>(context, request);
+        (long ttlMs, long id) = (0, 0);
+        refused ??= TimeToLive.Parse(body.Ttl, ProblemType.InvalidRequest, out ttlMs)
+            ?? (body.Id is null || TryParseId(body.Id, out id) ? null : JsonBody.Invalid("'id' must be a whole number other than 0. Leave it out to get a free one."));
         if (refused is not null)
         {
             return refused;
         }
 
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(id, ttlMs));
-        return outcome.Problem ?? WriteTerms(context, outcome.Result);
-    }
-
-    private static Problem? Take(JsonProperty property, ref long ttlMs, ref long id)
-    {
-        string? text = property.Value.ValueKind == JsonValueKind.String ? property.Value.GetString() : null;
-        switch (property.Name)
-        {
-            case "ttl":
-                return Quantities.TryParseDuration(text, out ttlMs) && KvLease.IsTtl(ttlMs) ? null : TimeToLive.Invalid("ttl", ProblemType.InvalidRequest);
-            case "id":
-                return long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0
-                    ? null : new Problem(ProblemType.InvalidRequest, "'id' must be a whole number other than 0, as a string. Leave it out to get a free one.");
-            default:
-                return new Problem(ProblemType.InvalidRequest, $"'{property.Name}' is not a field of a lease. Use \"ttl\" and, if you want, \"id\".");
-        }
+        return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
     private async ValueTask<Problem?> RevokeAsync(HttpContext context, ApiRequest request)
@@ -148,24 +128,14 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         }
 
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new RevokeLeaseCommand(id));
-        if (outcome.Problem is { } refused)
-        {
-            return refused;
-        }
-
-        common.Apply(context.Response, outcome.Result.Revision);
-        WholeBody.WriteJson(context.Response, json =>
-        {
-            json.WriteNumber("revision"u8, outcome.Result.Revision);
-            json.WriteNumber("deleted"u8, outcome.Result.Deleted);
-        });
-        return null;
+        return outcome.Problem
+            ?? common.WriteJson(context.Response, new DeleteResponse(outcome.Result.Revision, outcome.Result.Deleted), outcome.Result.Revision);
     }
 
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
-        LeaseQuery query = default;
-        if ((ParseId(request.Target, out long id) ?? LeaseQuery.Parse(request.Target, isOne: true, out query)) is { } malformed)
+        ReadQuery query = default;
+        if ((ParseId(request.Target, out long id) ?? ReadQuery.Parse(request.Target, showsKeys: true, out query)) is { } malformed)
         {
             return malformed;
         }
@@ -200,7 +170,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
     private async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
-        if (LeaseQuery.Parse(request.Target, isOne: false, out LeaseQuery query) is { } malformed)
+        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)
         {
             return malformed;
         }
@@ -243,15 +213,9 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         return response.BodyWriter;
     }
 
-    private Problem? WriteTerms(HttpContext context, KvResult result)
+    private Problem? WriteGrant(HttpContext context, KvResult result)
     {
         LeaseGrant lease = result.Lease!.Value;
-        common.Apply(context.Response, result.Revision);
-        WholeBody.WriteJson(context.Response, json =>
-        {
-            json.WriteString("id"u8, lease.Id.ToString(CultureInfo.InvariantCulture));
-            json.WriteString("ttl"u8, Quantities.FormatDuration(lease.TtlMs));
-        });
-        return null;
+        return common.WriteJson(context.Response, new LeaseInfo(lease.Id, ApiDuration.Format(lease.TtlMs)), result.Revision);
     }
 }

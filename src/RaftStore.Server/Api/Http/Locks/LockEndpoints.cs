@@ -1,10 +1,8 @@
 using System.Globalization;
 using System.Text;
-using System.Text.Json;
-using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Api.Http.Leases;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -17,9 +15,6 @@ namespace RaftStore.Server.Api.Http.Locks;
 internal sealed class LockEndpoints(LockService locks, BodyReader bodies, CommonHeaders common)
 {
     private const string Prefix = "/v1/locks/";
-
-    private const long DefaultTtlMs = 10_000;
-    private const long DefaultWaitMs = 30_000;
 
     /// <summary>Answers a request.</summary>
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
@@ -43,26 +38,6 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         var key => key,
     };
 
-    private static Problem? Take(JsonProperty property, ref AcquireLockCommand lockRequest, ref long waitMs)
-    {
-        string? text = property.Value.ValueKind == JsonValueKind.String ? property.Value.GetString() : null;
-        switch (property.Name)
-        {
-            case "ttl":
-                bool isTtl = Quantities.TryParseDuration(text, out long ttlMs) && KvLease.IsTtl(ttlMs);
-                lockRequest = lockRequest with { TtlMs = ttlMs };
-                return isTtl ? null : TimeToLive.Invalid("ttl", ProblemType.InvalidRequest);
-            case "wait":
-                return Quantities.TryParseDuration(text, out waitMs)
-                    ? null : new Problem(ProblemType.InvalidRequest, "'wait' must be a whole number with ms, s, m or h; 0s does not wait.");
-            case "owner" when text is not null && LockClaim.IsOwner(text):
-                lockRequest = lockRequest with { Owner = text };
-                return null;
-            default:
-                return new Problem(ProblemType.InvalidRequest, $"'{property.Name}' is unknown here, or malformed. A lock has \"ttl\", \"wait\" and \"owner\".");
-        }
-    }
-
     private async ValueTask<Problem?> AcquireAsync(HttpContext context, ApiRequest request, string name)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
@@ -70,24 +45,19 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             return malformed;
         }
 
-        using BodyBuffer body = bodies.NewBuffer();
-        AcquireLockCommand wanted = new(name, DefaultOwner(request.Call), DefaultTtlMs, Ticket: 0, Waits: false);
-        long waitMs = DefaultWaitMs;
-        Problem? refused = await bodies.ReadJsonAsync(context, request.Route, body)
-            ?? JsonBody.ReadObject(body.Bytes, maxDepth: 2, property => Take(property, ref wanted, ref waitMs));
+        (AcquireLockRequest body, Problem? refused) = await bodies.ReadJsonAsync<AcquireLockRequest>(context, request);
+        (long ttlMs, long waitMs) = (0, 0);
+        refused ??= TimeToLive.Parse(body.Ttl, ProblemType.InvalidRequest, out ttlMs)
+            ?? (ApiDuration.TryParse(body.Wait, out waitMs) ? null : JsonBody.Invalid("'wait' must be a whole number with ms, s, m or h; 0s does not wait."))
+            ?? (LockClaim.IsOwner(body.Owner ?? "") ? null : JsonBody.Invalid($"'owner' may have {LockClaim.MaxTextBytes} bytes of UTF-8, and no zero byte."));
         if (refused is not null)
         {
             return refused;
         }
 
+        AcquireLockCommand wanted = new(name, body.Owner ?? DefaultOwner(request.Call), ttlMs, Ticket: 0, Waits: false);
         (LockClaim? claim, Problem? held) = await locks.AcquireAsync(request.Call, wanted, waitMs, context.RequestAborted);
-        if (claim is not null)
-        {
-            common.Apply(context.Response, claim.Token);
-            WholeBody.WriteJson(context.Response, json => Write(json, claim));
-        }
-
-        return held;
+        return claim is null ? held : common.WriteJson(context.Response, new LockInfo(claim.Name, claim.Token, claim.Lease), claim.Token);
     }
 
     private async ValueTask<Problem?> ReleaseAsync(HttpContext context, ApiRequest request, string name)
@@ -109,19 +79,12 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             return new Problem(ProblemType.InvalidParameter, "'token' is missing: give the one that you got with the lock.");
         }
 
-        Problem? refused = await locks.ReleaseAsync(request.Call, name, token);
-        if (refused is null)
-        {
-            common.Apply(context.Response);
-            WholeBody.WriteJson(context.Response, json => json.WriteString("name"u8, name));
-        }
-
-        return refused;
+        return await locks.ReleaseAsync(request.Call, name, token) ?? common.WriteJson(context.Response, new NameResponse(name));
     }
 
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request, string name)
     {
-        if (LeaseQuery.Parse(request.Target, isOne: false, out LeaseQuery query) is { } malformed)
+        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)
         {
             return malformed;
         }
@@ -140,20 +103,6 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             return new Problem(ProblemType.LockNotHeld, "Nobody holds this lock.");
         }
 
-        common.Apply(context.Response, read.View.Revision);
-        WholeBody.WriteJson(context.Response, json =>
-        {
-            Write(json, holder);
-            json.WriteString("owner"u8, holder.Owner);
-            json.WriteNumber("waiting"u8, view.CountWaiting(name));
-        });
-        return null;
-    }
-
-    private static void Write(Utf8JsonWriter json, LockClaim claim)
-    {
-        json.WriteString("name"u8, claim.Name);
-        json.WriteNumber("token"u8, claim.Token);
-        json.WriteString("lease"u8, claim.Lease.ToString(CultureInfo.InvariantCulture));
+        return common.WriteJson(context.Response, new LockInfo(name, holder.Token, holder.Lease, holder.Owner, view.CountWaiting(name)), read.View.Revision);
     }
 }

@@ -1,5 +1,6 @@
-using System.Text.Json;
+using RaftStore.Contracts;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Reads;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
@@ -19,28 +20,25 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             return malformed;
         }
 
-        using BodyBuffer body = bodies.NewBuffer();
-        if (await bodies.ReadJsonAsync(context, request.Route, body) is { } unread)
-        {
-            return unread;
-        }
+        (TransactionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransactionRequest>(context, request, TransactionParser.Limits);
+        KvTransaction transaction = null!;
 
-        // The answer may be long: check that this client reads its answers before anything is written.
-        if ((Parse(body.Bytes, out TransactionRequest? transaction, out bool isUtf8) ?? SlowClientLimiter.Check(context)) is { } refusedBefore)
+        // The response may be long: check that this client reads its responses before anything is written.
+        if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? SlowClientLimiter.Check(context)) is { } refusedBefore)
         {
             return refusedBefore;
         }
 
-        using ChangeOutcome outcome = await store.TransactAsync(request.Call, transaction!.Transaction);
-        if ((outcome.Problem ?? await HoldMemoryAsync(context, outcome, transaction.Transaction.OnlyReads)) is { } refused)
+        using ChangeOutcome outcome = await store.TransactAsync(request.Call, transaction);
+        if ((outcome.Problem ?? await HoldMemoryAsync(context, outcome, transaction.OnlyReads)) is { } refused)
         {
             return refused;
         }
 
         common.Apply(context.Response, outcome.Result.Revision);
         context.Response.ContentType = MediaTypes.Json;
-        TransactionWriter writer = new(context.Response.BodyWriter, isUtf8, outcome.Reader);
-        await writer.WriteAsync(transaction, outcome.Result, explains);
+        TransactionWriter writer = new(context.Response.BodyWriter, isUtf8: body.Encoding is not null, outcome.Reader);
+        await writer.WriteAsync(body, outcome.Result, explains);
         return null;
     }
 
@@ -66,37 +64,5 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
 
         // A plain refusal would tell the client that nothing was written.
         return problem is null || onlyReads ? problem : Outcomes.OfResult(outcome.Result.LimitTo(0));
-    }
-
-    private static Problem? Parse(ReadOnlyMemory<byte> body, out TransactionRequest? transaction, out bool isUtf8)
-    {
-        transaction = null;
-        isUtf8 = false;
-        try
-        {
-            using JsonDocument json = JsonDocument.Parse(body);
-            if (json.RootElement.ValueKind == JsonValueKind.Object && json.RootElement.TryGetProperty("encoding", out JsonElement encoding))
-            {
-                isUtf8 = encoding.ValueKind == JsonValueKind.String && encoding.ValueEquals("utf8")
-                    ? true
-                    : throw new TransactionFormatException("\"encoding\" must be \"utf8\", or be left out for base64.");
-            }
-
-            transaction = new TransactionParser(isUtf8).Parse(json.RootElement);
-            return null;
-        }
-        catch (TransactionFormatException exception)
-        {
-            return exception.Problem;
-        }
-        catch (JsonException exception)
-        {
-            return new Problem(ProblemType.InvalidRequest, $"The body is not valid JSON: {exception.Message}");
-        }
-        catch (InvalidOperationException)
-        {
-            // The parser finds invalid text in a well-formed document only when it reads that text.
-            return new Problem(ProblemType.InvalidRequest, "A name or a string is not valid UTF-8, or has half of a surrogate pair.");
-        }
     }
 }

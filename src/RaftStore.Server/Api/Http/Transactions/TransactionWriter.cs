@@ -1,13 +1,15 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Server.Middleware;
+using KvItem = RaftStore.Kv.KvItem;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 
-/// <summary>Writes the answer to a transaction as JSON. One answer.</summary>
+/// <summary>Streams one <see cref="TransactionResponse"/>, whose items may not fit into memory together.</summary>
 /// <param name="writer">The response's body.</param>
 /// <param name="isUtf8">True to write keys and values as plain strings, if they are valid UTF-8.</param>
 /// <param name="reader">Reads the deferred parts of the result; null if it has none.</param>
@@ -35,7 +37,7 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
         }
 
         writer.Write(",\"responses\":["u8);
-        IReadOnlyList<RequestedOperation> operations = succeeded ? request.Success : request.Failure;
+        IReadOnlyList<TransactionOperation> operations = (succeeded ? request.Success : request.Failure) ?? [];
         for (int i = 0; i < operations.Count; i++)
         {
             writer.Write(i == 0 ? "{"u8 : ",{"u8);
@@ -51,15 +53,15 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
         return true;
     }
 
-    private async ValueTask<bool> WriteOperationAsync(RequestedOperation operation, KvResult result, bool explains)
+    private async ValueTask<bool> WriteOperationAsync(TransactionOperation operation, KvResult result, bool explains)
     {
         RangeCursor? cursor = result.Deferred is { } query ? reader!.Read(query) : null;
-        switch (operation.Kind)
+        switch (operation)
         {
-            case OperationKind.Put:
+            case { Put: { } put }:
                 writer.Write("\"put\":{\"version\":"u8);
                 writer.WriteNumber(result.Version);
-                if (operation.WantsPrevious)
+                if (put.Prev)
                 {
                     writer.Write(",\"prev\":"u8);
                     if (!await WriteItemOrNullAsync(result.Previous))
@@ -70,10 +72,10 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
 
                 writer.Write("}"u8);
                 return true;
-            case OperationKind.Delete:
+            case { Delete: { } delete }:
                 writer.Write("\"delete\":{\"deleted\":"u8);
                 writer.WriteNumber(result.Deleted);
-                if (operation.WantsPrevious)
+                if (delete.Prev)
                 {
                     writer.Write(",\"prev\":"u8);
 
@@ -85,7 +87,7 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
 
                 writer.Write("}"u8);
                 return true;
-            case OperationKind.Get:
+            case { Get: not null }:
                 writer.Write("\"get\":{\"items\":"u8);
                 if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
                 {
@@ -96,7 +98,7 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
                 return true;
             default:
                 writer.Write("\"txn\":"u8);
-                return await WriteAsync(operation.Nested!, result, explains);
+                return await WriteAsync(operation.Txn!, result, explains);
         }
     }
 

@@ -1,0 +1,60 @@
+using System.Globalization;
+using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Members;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Validates the requests that change members, and builds their response.</summary>
+internal static class MembersJson
+{
+    /// <summary>Checks a request to add or replace a member.</summary>
+    /// <returns>The error, or null.</returns>
+    public static Problem? Validate(AddMemberRequest body, out NewMember member)
+    {
+        ulong instance = 0;
+        bool hasValidInstance = body.Instance is null
+            || (body.Instance.Length == 16 && ulong.TryParse(body.Instance, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out instance));
+        Problem? problem = ValidateAddresses(body.Peer, body.Client, out string? peer);
+        member = new NewMember(body.Name, peer!, body.Client, body.Promote ?? true, instance);
+        if (!NodeName.IsValid(body.Name))
+        {
+            return JsonBody.Invalid("'name' must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or a digit.");
+        }
+
+        return problem ?? (hasValidInstance ? null : JsonBody.Invalid("'instance' must be 16 hexadecimal digits."));
+    }
+
+    /// <summary>Checks a member's new addresses, of which at least one must be given.</summary>
+    /// <param name="normalizedPeer">The peer address in the form that the configuration stores.</param>
+    /// <returns>The error, or null.</returns>
+    public static Problem? ValidateAddresses(string? peer, string? client, out string? normalizedPeer)
+    {
+        normalizedPeer = peer is { Length: <= ConfigurationCodec.MaxTextLength } && HostPort.TryParse(peer, out HostPort address)
+            && address.Port != 0 && !address.IsEveryAddress ? address.ToString() : null;
+        if (peer is not null && normalizedPeer is null)
+        {
+            return JsonBody.Invalid("'peer' must be a HOST:PORT that the other members can connect to.");
+        }
+
+        if (client is { Length: > 0 } && (client.Length > ConfigurationCodec.MaxTextLength || !ClientUrl.TryParse(client, out _)))
+        {
+            return JsonBody.Invalid("'client' must be http://HOST:PORT or https://HOST:PORT.");
+        }
+
+        return peer is null && client is null ? JsonBody.Invalid("Give the member's new 'peer', its new 'client', or both.") : null;
+    }
+
+    /// <summary>The response after a change to <paramref name="changed"/>.</summary>
+    public static MemberChangeResponse From(ClusterId cluster, Configuration configuration, NodeId changed) => new(
+        changed.ToString(),
+        configuration.Find(changed)?.Name,
+        cluster.ToString(),
+        [.. configuration.Members.Select(member => new MemberInfo(
+            member.Id.ToString(), member.Name, configuration.IsVoter(member.Id) ? "voter" : "learner", member.PeerAddress, member.ClientAddress))],
+        ConfigurationCodec.Encode(configuration));
+}
