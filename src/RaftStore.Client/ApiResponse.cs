@@ -62,7 +62,8 @@ internal sealed class ApiResponse
         _ => Status is >= 300 and < 500 ? Outcome.NotApplied : Outcome.Unknown,
     };
 
-    public static async Task<ApiResponse> ReadAsync(HttpResponseMessage response, ApiRequest call, Uri endpoint, long maxBytes, CancellationToken cancellationToken)
+    public static async Task<ApiResponse> ReadAsync(
+        HttpResponseMessage response, ApiRequest call, Uri endpoint, long maxBytes, CancellationToken cancellationToken)
     {
         await response.Content.LoadIntoBufferAsync(maxBytes, cancellationToken);
         byte[] body = await response.Content.ReadAsByteArrayAsync(cancellationToken);

@@ -20,7 +20,8 @@ public sealed class LeasesClient
     public async Task<Lease> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default)
     {
         GrantLeaseRequest body = new(ApiDuration.Format(ttl), id is { } chosen ? Text(chosen) : null);
-        return Read(await _runner.RunAsync(ApiRequest.Write(HttpMethod.Post, LeasesTarget).WithJson(body, ApiJson.Default.GrantLeaseRequest), cancellationToken));
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, LeasesTarget).WithJson(body, ApiJson.Default.GrantLeaseRequest);
+        return Read(await _runner.RunAsync(call, cancellationToken));
     }
 
     /// <summary>Creates a lease and renews it until it is disposed of, which revokes it. <see cref="HeldLease.Lost"/> says if the lease is lost.</summary>

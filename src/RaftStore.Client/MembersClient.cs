@@ -37,7 +37,8 @@ public sealed class MembersClient
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<string> UpdateAsync(string member, string? peer, string? client, bool force = false, CancellationToken cancellationToken = default)
         => ChangeAsync(
-            ApiRequest.Write(HttpMethod.Patch, Target(member) + Forced(force)).WithJson(new(peer, client), ApiJson.Default.UpdateMemberRequest), cancellationToken);
+            ApiRequest.Write(HttpMethod.Patch, Target(member) + Forced(force)).WithJson(new(peer, client), ApiJson.Default.UpdateMemberRequest),
+            cancellationToken);
 
     /// <summary>Removes a member. Its process then exits by itself.</summary>
     /// <param name="member">Its id or name.</param>

@@ -52,7 +52,7 @@ public sealed class LeaseApiTests(OneNode node)
     [InlineData("{}", "'ttl' is missing")]
     [InlineData("""{"ttl":"999ms"}""", "from 1s")]
     [InlineData("""{"ttl":30}""", "'ttl'")]
-    [InlineData("""{"ttl":"30s","id":5}""", "as a string")]
+    [InlineData("""{"ttl":"30s","id":5}""", "'id' must be a string")]
     [InlineData("""{"ttl":"30s","owner":"me"}""", "'owner'")]
     public async Task Grant_MalformedBody_Is400SayingWhy(string body, string why) =>
         Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync(body)), StringComparison.Ordinal);

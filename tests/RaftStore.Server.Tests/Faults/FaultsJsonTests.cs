@@ -1,6 +1,7 @@
 using System.Text;
 using RaftStore.Cluster.Faults;
 using RaftStore.Server.Api.Http;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Faults;
 
@@ -18,14 +19,14 @@ public sealed class FaultsJsonTests
 
     [Theory]
     [InlineData("[]", "must be a JSON object")]
-    [InlineData("{", "is not a JSON object")]
+    [InlineData("{", "is not valid JSON")]
     [InlineData("{}", "has no fault")]
     [InlineData("""{"to":[],"from":[]}""", "has no fault")]
     [InlineData("""{"to":["n2"]}""", "need 'drop' or 'delayMs'")]
     [InlineData("""{"drop":true}""", "need 'to' or 'from'")]
     [InlineData("""{"delayMs":1,"stallLogMs":1}""", "need 'to' or 'from'")]
-    [InlineData("""{"to":"n2","drop":true}""", "'to' must be a list of member names")]
-    [InlineData("""{"from":[1],"drop":true}""", "'from' must be a list of member names")]
+    [InlineData("""{"to":"n2","drop":true}""", "'to' must be a list")]
+    [InlineData("""{"from":[1],"drop":true}""", "Each item of 'from' must be a string")]
     [InlineData("""{"from":[""],"drop":true}""", "'from' must be a list of member names")]
     [InlineData("""{"to":["n2"],"drop":1}""", "'drop' must be true or false")]
     [InlineData("""{"to":["n2"],"delayMs":-1}""", "'delayMs' must be a whole number from 0 to 60000")]
@@ -33,12 +34,12 @@ public sealed class FaultsJsonTests
     [InlineData("""{"stallLogMs":600001}""", "'stallLogMs' must be a whole number from 0 to 600000")]
     [InlineData("""{"tickFactor":0}""", "'tickFactor' must be a number from 0.1 to 10")]
     [InlineData("""{"tickFactor":1e400}""", "'tickFactor' must be a number from 0.1 to 10")]
-    [InlineData("""{"tickFactor":"1"}""", "'tickFactor' must be a number from 0.1 to 10")]
+    [InlineData("""{"tickFactor":"1"}""", "'tickFactor' must be a number")]
     [InlineData("""{"stallLogMs":1,"stallLogMs":2}""", "'stallLogMs' appears twice")]
     [InlineData("""{"to":["\uD800"],"drop":true}""", "half of a surrogate pair")]
-    [InlineData("""{"pause":1}""", "'pause' is not a fault")]
+    [InlineData("""{"pause":1}""", "cannot have 'pause'. Use to, from, drop, delayMs, stallLogMs, tickFactor")]
     public void Parse_Malformed_SaysWhatIsWrong(string body, string detail)
-        => Assert.Contains(detail, FaultsJson.Parse(Encoding.UTF8.GetBytes(body), out _)?.Detail, StringComparison.Ordinal);
+        => Assert.Contains(detail, Parse(body, out _)?.Detail, StringComparison.Ordinal);
 
     [Fact]
     public void With_PartialChange_KeepsTheRest()
@@ -57,9 +58,15 @@ public sealed class FaultsJsonTests
         Assert.Equal("none", healed.ToString());
     }
 
+    private static Problem? Parse(string body, out FaultChange change)
+    {
+        change = null!;
+        return JsonBody.Parse(Encoding.UTF8.GetBytes(body), out Contracts.FaultsRequest request) ?? FaultsJson.Validate(request, out change);
+    }
+
     private static FaultChange Read(string body)
     {
-        Assert.Null(FaultsJson.Parse(Encoding.UTF8.GetBytes(body), out FaultChange change)?.Detail);
+        Assert.Null(Parse(body, out FaultChange change)?.Detail);
         return change;
     }
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Transport;
 using RaftStore.Kv;
@@ -9,6 +10,8 @@ using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Api.Http.Auth;
+using RaftStore.Server.Api.Http.Transactions;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
@@ -28,15 +31,20 @@ public sealed class RequestFuzzTests
             """{"to":"n2"}"""u8.ToArray(),
             """{"historyAge":"90s","keyBytesMax":8,"quotaBytes":1073741824}"""u8.ToArray(),
             """{"to":["n2"],"from":["n3","n2"],"drop":true,"delayMs":5,"stallLogMs":7,"tickFactor":1.5}"""u8.ToArray(),
+            """{"permissions":[{"prefix64":"AA","access":"read"},{"start":"a","end":"b","access":"write"}],"admin":["auth"]}"""u8.ToArray(),
+            """{"compare":[{"key":"YQ==","target":"value","op":"=","value":"YQ=="}],"success":[{"txn":{"failure":[{"get":{"end":"YQ=="}}]}}]}"""u8.ToArray(),
         ];
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             41,
             samples,
             bytes => string.Join(
                 " | ",
-                MemberRequest.Parse(bytes, out _)?.Detail ?? "a member",
-                SettingsJson.Parse(bytes, out _)?.Detail ?? "settings",
-                FaultsJson.Parse(bytes, out _)?.Detail ?? "faults"),
+                (JsonBody.Parse(bytes, out Contracts.AddMemberRequest member) ?? MembersJson.Validate(member, out _))?.Detail ?? "a member",
+                (JsonBody.Parse(bytes, out Dictionary<string, JsonElement> settings) ?? SettingsJson.Validate(settings, []))?.Detail ?? "settings",
+                (JsonBody.Parse(bytes, out Contracts.FaultsRequest faults) ?? FaultsJson.Validate(faults, out _))?.Detail ?? "faults",
+                (JsonBody.Parse(bytes, out Contracts.PutRoleRequest role) ?? AuthJson.Validate(role, "r", out _))?.Detail ?? "a role",
+                (JsonBody.Parse(bytes, out Contracts.TransactionRequest txn, TransactionParser.Limits) ?? TransactionParser.Parse(txn, out _))?.Detail
+                    ?? "a transaction"),
             maxAllocatedBytes: 256 << 10).Run();
 
         Assert.True(places.Count >= 20, string.Join('\n', places));

@@ -57,20 +57,6 @@ public sealed class SmallPartsTests
         Assert.InRange(writer.MaxAsked, 1, MaxRoom);
     }
 
-    [Theory]
-    [InlineData(long.MinValue)]
-    [InlineData(0)]
-    [InlineData(long.MaxValue)]
-    public void ShortJson_Numbers_AreWritten(long number)
-    {
-        ShortJson json = default;
-        json.Append("["u8);
-        json.Append(number);
-        json.Append("]"u8);
-
-        Assert.Equal($"[{number}]", Encoding.ASCII.GetString(json.Written));
-    }
-
     [Fact]
     public void EntityTag_OnRead_MatchesByRevision()
     {

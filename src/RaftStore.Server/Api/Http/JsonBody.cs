@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using RaftStore.Contracts;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
@@ -69,9 +70,12 @@ internal static class JsonBody
             common.Apply(response);
         }
 
-        WholeBody.Write(response, MediaTypes.Json, JsonSerializer.SerializeToUtf8Bytes(body, TypeInfo<T>()));
+        WholeBody.Write(response, MediaTypes.Json, Format(body));
         return null;
     }
+
+    /// <summary>Serializes a response body.</summary>
+    public static byte[] Format<T>(T body) => JsonSerializer.SerializeToUtf8Bytes(body, TypeInfo<T>());
 
     /// <summary>The error for a body that breaks a rule.</summary>
     public static Problem Invalid(string detail) => new(ProblemType.InvalidRequest, detail);
@@ -191,7 +195,8 @@ internal static class JsonBody
             Problem? problem = null;
             while (problem is null && _reader.Read() && _reader.TokenType != JsonTokenType.EndArray)
             {
-                problem = ++_items > limits.MaxItems ? Invalid($"The body may have {limits.MaxItems} {limits.Items} in all.") : Check(type, field, isItem: true);
+                problem = ++_items > limits.MaxItems
+                    ? Invalid($"The body may have {limits.MaxItems} {limits.Items} in all.") : Check(type, field, isItem: true);
             }
 
             return problem;

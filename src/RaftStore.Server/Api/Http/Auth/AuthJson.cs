@@ -87,7 +87,8 @@ internal static class AuthJson
     private static KeyPermission? ToPermission(RolePermission json)
     {
         bool isValid = true;
-        KeyRange? keys = (Decode(json.Key, json.Key64), Decode(json.Prefix, json.Prefix64), Decode(json.Start, json.Start64), Decode(json.End, json.End64)) switch
+        var bounds = (Decode(json.Key, json.Key64), Decode(json.Prefix, json.Prefix64), Decode(json.Start, json.Start64), Decode(json.End, json.End64));
+        KeyRange? keys = bounds switch
         {
             ({ Length: > 0 } key, null, null, null) => KeyRange.Only(key),
             (null, { } prefix, null, null) => KeyRange.Prefix(prefix),

@@ -55,7 +55,8 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
     private static Problem NotFound(string id) => new(ProblemType.LeaseNotFound, $"There is no lease {id}. It may have ended.");
 
-    private static bool TryParseId(string text, out long id) => long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0;
+    private static bool TryParseId(string text, out long id) =>
+        long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0;
 
     private static Problem? ParseId(RequestTarget target, out long id)
     {
@@ -110,7 +111,8 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         (GrantLeaseRequest body, Problem? refused) = await bodies.ReadJsonAsync<GrantLeaseRequest>(context, request);
         (long ttlMs, long id) = (0, 0);
         refused ??= TimeToLive.Parse(body.Ttl, ProblemType.InvalidRequest, out ttlMs)
-            ?? (body.Id is null || TryParseId(body.Id, out id) ? null : JsonBody.Invalid("'id' must be a whole number other than 0. Leave it out to get a free one."));
+            ?? (body.Id is null || TryParseId(body.Id, out id)
+                ? null : JsonBody.Invalid("'id' must be a whole number other than 0. Leave it out to get a free one."));
         if (refused is not null)
         {
             return refused;

@@ -49,7 +49,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         (long ttlMs, long waitMs) = (0, 0);
         refused ??= TimeToLive.Parse(body.Ttl, ProblemType.InvalidRequest, out ttlMs)
             ?? (ApiDuration.TryParse(body.Wait, out waitMs) ? null : JsonBody.Invalid("'wait' must be a whole number with ms, s, m or h; 0s does not wait."))
-            ?? (LockClaim.IsOwner(body.Owner ?? "") ? null : JsonBody.Invalid($"'owner' may have {LockClaim.MaxTextBytes} bytes of UTF-8, and no zero byte."));
+            ?? (LockClaim.IsOwner(body.Owner ?? "") ? null : JsonBody.Invalid($"'owner' may have {LockClaim.MaxTextBytes} bytes of UTF-8."));
         if (refused is not null)
         {
             return refused;

@@ -125,7 +125,8 @@ internal sealed class TransactionParser(bool isUtf8)
         return get switch
         {
             { Limit: < 1 } => throw Invalid($"'limit' must be from 1 to {int.MaxValue}. Leave it out for all keys."),
-            { Key: not null } when keys.Start.IsEmpty => throw new InvalidTransactionException(new Problem(ProblemType.InvalidKey, "A key has at least 1 byte.")),
+            { Key: not null } when keys.Start.IsEmpty =>
+                throw new InvalidTransactionException(new Problem(ProblemType.InvalidKey, "A key has at least 1 byte.")),
             _ => new RangeQuery(keys) { Limit = get.Limit ?? 0 },
         };
     }
