@@ -25,13 +25,13 @@ internal sealed record ApiRequest
     /// <summary>The lock that must still be held; null for none.</summary>
     public Fence? Fence { get; init; }
 
-    /// <summary>Whether sending it twice is the same as sending it once.</summary>
+    /// <summary>Whether the request is idempotent.</summary>
     public bool IsRepeatable { get; init; }
 
-    /// <summary>Whether it may only be sent again if it certainly changed nothing.</summary>
+    /// <summary>Whether the request may only be retried if it certainly changed nothing.</summary>
     public bool MustNotRepeat => IsWrite && !IsRepeatable && IdempotencyKey is null;
 
-    /// <summary>How long the node may wait before it begins to answer, in addition to the client's timeout.</summary>
+    /// <summary>How long the node may wait before it begins to respond, in addition to the client's timeout.</summary>
     public TimeSpan Wait { get; init; }
 
     /// <summary>The body. A write always has one, even if empty.</summary>
@@ -46,7 +46,7 @@ internal sealed record ApiRequest
     /// <summary>A conditional header, if any.</summary>
     public (string Name, string Value)? Condition { get; init; }
 
-    /// <summary>The only endpoint to ask, for questions about one node; null lets any node answer.</summary>
+    /// <summary>The only endpoint to ask, for requests about one node; null lets any node respond.</summary>
     public Uri? OnlyEndpoint { get; init; }
 
     /// <summary>A read that goes to the leader first.</summary>

@@ -6,20 +6,20 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
-/// <summary>The complete answer of one node.</summary>
+/// <summary>The complete response of one node.</summary>
 internal sealed class ApiResponse
 {
-    /// <summary>In an answer: the node's cluster. In a request: the cluster that it is for.</summary>
+    /// <summary>In a response: the node's cluster. In a request: the cluster that it is for.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     private readonly bool _isWrite;
-    private readonly string? _askedCluster;
+    private readonly string? _requestedCluster;
     private ProblemResponse? _problem;
 
-    private ApiResponse(bool isWrite, string? askedCluster, int status, HttpResponseHeaders headers, byte[] body, Uri endpoint)
+    private ApiResponse(bool isWrite, string? requestedCluster, int status, HttpResponseHeaders headers, byte[] body, Uri endpoint)
     {
         _isWrite = isWrite;
-        _askedCluster = askedCluster;
+        _requestedCluster = requestedCluster;
         Status = status;
         Headers = headers;
         Body = body;
@@ -34,13 +34,13 @@ internal sealed class ApiResponse
 
     public Uri Endpoint { get; }
 
-    /// <summary>How many attempts it took to get this answer.</summary>
+    /// <summary>How many attempts it took to get this response.</summary>
     public int Attempts { get; set; } = 1;
 
-    /// <summary>How long the node took to answer.</summary>
-    public TimeSpan Took { get; set; }
+    /// <summary>How long the node took to respond.</summary>
+    public TimeSpan Elapsed { get; set; }
 
-    /// <summary>The id of the answering node's cluster; null if it has none yet.</summary>
+    /// <summary>The id of the responding node's cluster; null if it has none yet.</summary>
     public string? ClusterId => Header(ClusterHeader);
 
     /// <summary>Whether the node refused because it belongs to a cluster other than the one the request names.</summary>
@@ -52,7 +52,7 @@ internal sealed class ApiResponse
     public ProblemResponse Problem => _problem ??= ReadProblem();
 
     /// <summary>
-    /// What an error answer means for the call. A read changes nothing. For a write, the body says whether it was applied. Without a body, a 4xx certainly
+    /// What an error response means for the call. A read changes nothing. For a write, the body says whether it was applied. Without a body, a 4xx certainly
     /// changed nothing, and any other status proves nothing: it may come from a proxy.
     /// </summary>
     public Outcome Outcome => !_isWrite ? Outcome.NotApplied : Problem.Outcome switch
@@ -63,17 +63,17 @@ internal sealed class ApiResponse
     };
 
     public static async Task<ApiResponse> ReadAsync(
-        HttpResponseMessage response, ApiRequest call, Uri endpoint, long maxBytes, CancellationToken cancellationToken)
+        HttpResponseMessage message, ApiRequest call, Uri endpoint, long maxBytes, CancellationToken cancellationToken)
     {
-        await response.Content.LoadIntoBufferAsync(maxBytes, cancellationToken);
-        byte[] body = await response.Content.ReadAsByteArrayAsync(cancellationToken);
-        string? asked = response.RequestMessage?.Headers.TryGetValues(ClusterHeader, out IEnumerable<string>? ids) == true ? ids.First() : null;
-        return new ApiResponse(call.IsWrite, asked, (int)response.StatusCode, response.Headers, body, endpoint);
+        await message.Content.LoadIntoBufferAsync(maxBytes, cancellationToken);
+        byte[] body = await message.Content.ReadAsByteArrayAsync(cancellationToken);
+        string? asked = message.RequestMessage?.Headers.TryGetValues(ClusterHeader, out IEnumerable<string>? ids) == true ? ids.First() : null;
+        return new ApiResponse(call.IsWrite, asked, (int)message.StatusCode, message.Headers, body, endpoint);
     }
 
-    /// <summary>An answer without its body, which the caller reads.</summary>
-    public static ApiResponse HeadOf(HttpResponseMessage response, Uri endpoint) =>
-        new(isWrite: false, askedCluster: null, (int)response.StatusCode, response.Headers, [], endpoint);
+    /// <summary>A response without its body, which the caller reads.</summary>
+    public static ApiResponse HeadOf(HttpResponseMessage message, Uri endpoint) =>
+        new(isWrite: false, requestedCluster: null, (int)message.StatusCode, message.Headers, [], endpoint);
 
     public string? Header(string name) =>
         Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
@@ -89,7 +89,7 @@ internal sealed class ApiResponse
             ? revision
             : null;
 
-    /// <summary>The pause the server asks for before the next attempt.</summary>
+    /// <summary>The delay that the server asks for before the next attempt.</summary>
     public TimeSpan? RetryAfter() => Number("Retry-After") is { } seconds and < 3600 ? TimeSpan.FromSeconds(seconds) : null;
 
     /// <summary>Throws the server's error unless the request succeeded.</summary>
@@ -110,7 +110,7 @@ internal sealed class ApiResponse
         }
     }
 
-    /// <summary>The exception for an answer that no RaftStore node would give.</summary>
+    /// <summary>The exception for a response that no RaftStore node would give.</summary>
     public RaftStoreException Malformed(string what, Exception? inner = null) =>
         new(_isWrite ? Outcome.Unknown : Outcome.NotApplied, $"{Endpoint.Authority} answered {Status}, but {what}; is it a RaftStore node?", inner)
         {
@@ -120,7 +120,7 @@ internal sealed class ApiResponse
             Attempts = Attempts,
         };
 
-    /// <summary>The exception for this error answer.</summary>
+    /// <summary>The exception for this error response.</summary>
     public RaftStoreException ToException() =>
         new(Outcome, OtherCluster ?? RaftStoreException.Describe(Status, Problem.Title, Problem.Detail, Endpoint))
         {
@@ -133,8 +133,8 @@ internal sealed class ApiResponse
         };
 
     /// <summary>Names both clusters, if the node refused because it belongs to another one.</summary>
-    private string? OtherCluster => IsOfAnotherCluster && _askedCluster is not null && ClusterId is { } own
-        ? $"{Endpoint.Authority} is in cluster {own}, not {_askedCluster}" : null;
+    private string? OtherCluster => IsOfAnotherCluster && _requestedCluster is not null && ClusterId is { } own
+        ? $"{Endpoint.Authority} is in cluster {own}, not {_requestedCluster}" : null;
 
     private ProblemResponse ReadProblem()
     {

@@ -3,12 +3,12 @@ using System.Security.Authentication;
 
 namespace RaftStore.Client;
 
-/// <summary>How one attempt ended: with an answer, or with an error and whether the request may have been sent.</summary>
+/// <summary>How one attempt ended: with a response, or with an error and whether the request may have been sent.</summary>
 internal readonly struct Attempt
 {
-    public Attempt(ApiResponse answer)
+    public Attempt(ApiResponse response)
     {
-        Response = answer;
+        Response = response;
         MayHaveBeenSent = true;
     }
 
@@ -19,10 +19,10 @@ internal readonly struct Attempt
         TimedOut = timedOut;
     }
 
-    /// <summary>The node's answer; null when the attempt failed.</summary>
+    /// <summary>The node's response; null when the attempt failed.</summary>
     public ApiResponse? Response { get; }
 
-    /// <summary>The connection's error; null if a node answered.</summary>
+    /// <summary>The connection's error; null if a node responded.</summary>
     public Exception? Error { get; }
 
     /// <summary>Whether bytes of the request may have reached the node.</summary>

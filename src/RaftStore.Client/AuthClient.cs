@@ -3,8 +3,8 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
-/// <summary>Shows and changes users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, it needs the right
-/// 'auth'.</summary>
+/// <summary>Shows and changes users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, it needs the
+/// permission <c>auth</c>.</summary>
 public sealed class AuthClient
 {
     private const string Target = "/v1/auth";
@@ -13,16 +13,16 @@ public sealed class AuthClient
 
     internal AuthClient(RequestRunner runner) => _runner = runner;
 
-    /// <summary>Whether the cluster checks who may do what.</summary>
+    /// <summary>Whether authentication is enabled.</summary>
     public async Task<bool> IsEnabledAsync(CancellationToken cancellationToken = default) =>
         (await ReadAsync("", ApiJson.Default.AuthStatus, cancellationToken)).Enabled;
 
-    /// <summary>Turns the checks on or off. Before they are on, there must be a user with the role <c>root</c>.</summary>
+    /// <summary>Enables or disables authentication. To enable it, there must be a user with the role <c>root</c>.</summary>
     public Task SwitchAsync(bool isOn, CancellationToken cancellationToken = default) =>
         WriteAsync(ApiRequest.Write(HttpMethod.Post, Target + (isOn ? "/enable" : "/disable")), cancellationToken);
 
     /// <summary>Exchanges a user's password for a token.</summary>
-    /// <exception cref="RaftStoreException">Status 401: the name or the password is wrong. Status 429: there were too many wrong ones.</exception>
+    /// <exception cref="RaftStoreException">Status 401: the name or the password is wrong. Status 429: too many logins failed.</exception>
     public async Task<TokenInfo> LogInAsync(string user, string password, CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/login").WithJson(new(user, password), ApiJson.Default.LoginRequest);
@@ -35,10 +35,10 @@ public sealed class AuthClient
         (await ReadAsync("/users", ApiJson.Default.UserList, cancellationToken)).Users;
 
     /// <summary>Creates a user, or changes one.</summary>
-    /// <param name="password">Null to keep the present one. A user without a password needs a client certificate with their name.</param>
-    /// <param name="roles">Null to keep the present ones.</param>
-    /// <param name="condition">Whether there must be such a user, or must not.</param>
-    /// <exception cref="RaftStoreException">Status 412: there is such a user already. Status 404: there is none.</exception>
+    /// <param name="password">Null to keep the current one. A user without a password needs a client certificate with their name.</param>
+    /// <param name="roles">Null to keep the current ones.</param>
+    /// <param name="condition">Whether the user must already exist, or must not.</param>
+    /// <exception cref="RaftStoreException">Status 412: the user exists. Status 404: the user does not exist.</exception>
     public Task PutUserAsync(
         string name, string? password, IReadOnlyList<string>? roles, WriteCondition condition = default, CancellationToken cancellationToken = default)
     {
@@ -46,7 +46,7 @@ public sealed class AuthClient
         return WriteAsync(call with { Condition = condition.Header, IsRepeatable = condition != WriteCondition.IfAbsent }, cancellationToken);
     }
 
-    /// <summary>Deletes a user, whose logins end with that.</summary>
+    /// <summary>Deletes a user, and ends their logins.</summary>
     /// <returns>False if there is none with that name.</returns>
     public Task<bool> DeleteUserAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("users", name, cancellationToken);
 
@@ -54,7 +54,7 @@ public sealed class AuthClient
     public async Task<IReadOnlyList<RoleInfo>> ListRolesAsync(CancellationToken cancellationToken = default) =>
         (await ReadAsync("/roles", ApiJson.Default.RoleList, cancellationToken)).Roles;
 
-    /// <summary>Creates a role, or gives one other rights.</summary>
+    /// <summary>Creates a role, or replaces its permissions.</summary>
     public Task PutRoleAsync(RoleInfo role, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(role);
@@ -62,17 +62,17 @@ public sealed class AuthClient
         return WriteAsync(call, cancellationToken);
     }
 
-    /// <summary>Deletes a role, and takes it from everybody who has it.</summary>
+    /// <summary>Deletes a role, and removes it from all users and tokens.</summary>
     /// <returns>False if there is none with that name.</returns>
     public Task<bool> DeleteRoleAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("roles", name, cancellationToken);
 
-    /// <summary>Lists the tokens of machines, without the tokens themselves.</summary>
+    /// <summary>Lists the machine tokens, without their secrets.</summary>
     public async Task<IReadOnlyList<TokenInfo>> ListTokensAsync(CancellationToken cancellationToken = default) =>
         (await ReadAsync("/tokens", ApiJson.Default.TokenList, cancellationToken)).Tokens;
 
-    /// <summary>Makes a token for a machine.</summary>
-    /// <param name="ttl">How long it lasts; null for ever.</param>
-    /// <returns>It has <see cref="TokenInfo.Token"/>, which nobody can look up later.</returns>
+    /// <summary>Creates a token for a machine.</summary>
+    /// <param name="ttl">Its time to live; null if it never expires.</param>
+    /// <returns>The token with its secret, <see cref="TokenInfo.Token"/>, which cannot be read again.</returns>
     public async Task<TokenInfo> MakeTokenAsync(string name, IReadOnlyList<string> roles, TimeSpan? ttl = null, CancellationToken cancellationToken = default)
     {
         CreateTokenRequest body = new(name, roles, ttl is { } lifetime ? ApiDuration.Format(lifetime) : null);
@@ -95,7 +95,7 @@ public sealed class AuthClient
 
     private async Task<bool> DeleteAsync(string kind, string name, CancellationToken cancellationToken)
     {
-        ApiResponse answer = await _runner.RunAsync(Change(HttpMethod.Delete, kind, name), cancellationToken);
-        return answer.Status != 404 && answer.EnsureSuccess().IsSuccess;
+        ApiResponse response = await _runner.RunAsync(Change(HttpMethod.Delete, kind, name), cancellationToken);
+        return response.Status != 404 && response.EnsureSuccess().IsSuccess;
     }
 }

@@ -3,36 +3,36 @@ using RaftStore.Contracts;
 namespace RaftStore.Client;
 
 /// <summary>
-/// Keeps this client on one cluster: every request that any node may answer goes through here. It names the cluster's id, and nodes of other
+/// Keeps this client on one cluster: every request that any node may serve goes through here. It names the cluster's id, and nodes of other
 /// clusters refuse it. If the id was not given, the client first asks every endpoint for its own, because the list may hold nodes of two clusters.
 /// </summary>
-/// <remarks>Safe for use by many threads.</remarks>
+/// <remarks>Thread-safe.</remarks>
 internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport transport, EndpointSet endpoints)
 {
-    /// <summary>How long to wait for the other endpoints once one has answered. Limits the delay that a hanging node adds to the first request.</summary>
-    private static readonly TimeSpan PatienceAfterFirst = TimeSpan.FromMilliseconds(500);
+    /// <summary>How long to wait for the other endpoints once one has responded. Limits the delay that a hanging node adds to the first request.</summary>
+    private static readonly TimeSpan TimeoutAfterFirst = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _gate = new();
-    private volatile bool _isSure = options.ClusterId is not null || options.Endpoints.Count == 1;
-    private Task<Permission>? _comparison;
+    private volatile bool _isVerified = options.ClusterId is not null || options.Endpoints.Count == 1;
+    private Task<Allowed>? _comparison;
 
     /// <summary>Which requests may be sent after the endpoints were compared.</summary>
-    private enum Permission
+    private enum Allowed
     {
         /// <summary>Any request.</summary>
         All,
 
-        /// <summary>Reads. The nodes that answer have no leader, so only stale ones succeed.</summary>
+        /// <summary>Reads. The nodes that respond have no leader, so only stale ones succeed.</summary>
         Reads,
 
-        /// <summary>Nothing yet: the nodes that answer may be of another cluster.</summary>
+        /// <summary>Nothing yet: the nodes that respond may be of another cluster.</summary>
         Nothing,
     }
 
     /// <summary>Asks all endpoints once, so that the first request does not go to one that hangs.</summary>
     /// <returns>Null; or how the call ended if it was cancelled meanwhile.</returns>
     public ValueTask<Attempt?> PrepareAsync(ApiRequest call, CancellationToken cancellationToken) =>
-        call.OnlyEndpoint is null ? MakeSureAsync(call.IsWrite, cancellationToken) : default;
+        call.OnlyEndpoint is null ? VerifyClusterAsync(call.IsWrite, cancellationToken) : default;
 
     /// <summary>Sends the call once, if the endpoints belong to one cluster. Connection errors are in the result, not thrown.</summary>
     /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster; nothing was sent.</exception>
@@ -43,9 +43,9 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
             return await transport.SendAsync(endpoint, call, cancellationToken);
         }
 
-        if (await MakeSureAsync(call.IsWrite, cancellationToken) is { } outOfTime)
+        if (await VerifyClusterAsync(call.IsWrite, cancellationToken) is { } timedOut)
         {
-            return outOfTime;
+            return timedOut;
         }
 
         Attempt attempt = await transport.SendAsync(endpoint, call, cancellationToken);
@@ -57,20 +57,20 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         return attempt;
     }
 
-    /// <summary>Does the same, but leaves the body of a 200 to the caller; see <see cref="HttpTransport.BeginAsync"/>.</summary>
+    /// <summary>Sends the call like <see cref="SendAsync"/>, but leaves the body of a 200 to the caller; see <see cref="HttpTransport.BeginAsync"/>.</summary>
     /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster; nothing was sent.</exception>
-    public async Task<(HttpResponseMessage? Response, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken) =>
-        await MakeSureAsync(call.IsWrite, cancellationToken) is { } outOfTime
-            ? (null, outOfTime) : await transport.BeginAsync(endpoint, call, cancellationToken);
+    public async Task<(HttpResponseMessage? Message, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken) =>
+        await VerifyClusterAsync(call.IsWrite, cancellationToken) is { } timedOut
+            ? (null, timedOut) : await transport.BeginAsync(endpoint, call, cancellationToken);
 
-    /// <summary>Waits until a request can only reach the right cluster, or until it is clear that no node answers.</summary>
+    /// <summary>Waits until a request can only reach the right cluster, or until it is clear that no node responds.</summary>
     /// <returns>Null; or how the attempt ended if it was cancelled meanwhile.</returns>
-    private async ValueTask<Attempt?> MakeSureAsync(bool isWrite, CancellationToken cancellationToken)
+    private async ValueTask<Attempt?> VerifyClusterAsync(bool isWrite, CancellationToken cancellationToken)
     {
-        Exception? unclear = null;
-        while (!_isSure)
+        Exception? ambiguous = null;
+        while (!_isVerified)
         {
-            Task<Permission> comparison;
+            Task<Allowed> comparison;
             lock (_gate)
             {
                 // All waiting requests share one comparison. If it gave no result, the next request starts another one.
@@ -79,19 +79,19 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
 
             try
             {
-                Permission permission = await comparison.WaitAsync(cancellationToken);
-                if (permission == Permission.All || (permission == Permission.Reads && !isWrite))
+                Allowed allowed = await comparison.WaitAsync(cancellationToken);
+                if (allowed == Allowed.All || (allowed == Allowed.Reads && !isWrite))
                 {
                     return null;
                 }
 
-                unclear = new RaftStoreException(
+                ambiguous = new RaftStoreException(
                     Outcome.NotApplied, "was not asked: the nodes that do not answer may belong to another cluster; --cluster-id says which one you mean");
                 await Task.Delay(options.RetryDelay, cancellationToken);
             }
             catch (OperationCanceledException e)
             {
-                return new Attempt(unclear ?? e, mayHaveBeenSent: false, timedOut: true);
+                return new Attempt(ambiguous ?? e, mayHaveBeenSent: false, timedOut: true);
             }
         }
 
@@ -106,17 +106,17 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         }
     }
 
-    private async Task<Permission> CompareAsync()
+    private async Task<Allowed> CompareAsync()
     {
-        using var limit = new CancellationTokenSource(options.ConnectTimeout + PatienceAfterFirst);
+        using var limit = new CancellationTokenSource(options.ConnectTimeout + TimeoutAfterFirst);
         (Uri Endpoint, string? Id)[] asked = await Task.WhenAll(options.Endpoints.Select(async endpoint =>
         {
-            ApiResponse? answer = await AskAsync(endpoint, "/v1/status", limit.Token);
-            endpoints.Note(endpoint, answer);
-            string? id = answer?.ClusterId;
+            ApiResponse? response = await RequestAsync(endpoint, "/v1/status", limit.Token);
+            endpoints.Observe(endpoint, response);
+            string? id = response?.ClusterId;
             if (id is not null)
             {
-                limit.CancelAfter(PatienceAfterFirst);
+                limit.CancelAfter(TimeoutAfterFirst);
             }
 
             return (endpoint, id);
@@ -125,70 +125,70 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         ILookup<string, Uri> clusters = asked.Where(one => one.Id is not null).ToLookup(one => one.Id!, one => one.Endpoint);
         if (clusters.Count == 0)
         {
-            return Permission.All;
+            return Allowed.All;
         }
 
         string id = transport.ClusterId ?? clusters.First().Key;
         if (clusters.Count > 1 || !clusters.Contains(id))
         {
-            string belongings = string.Join("; ",
+            string memberships = string.Join("; ",
                 clusters.Select(cluster => $"{Names(cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to cluster {cluster.Key}"));
             throw Refuse(clusters.Contains(id)
-                ? $"The endpoints belong to different clusters: {belongings}" : $"This client has talked to cluster {id}, but {belongings}");
+                ? $"The endpoints belong to different clusters: {memberships}" : $"This client has talked to cluster {id}, but {memberships}");
         }
 
         Uri[] silent = [.. asked.Where(one => one.Id is null).Select(one => one.Endpoint)];
-        Permission permission = silent.Length > 0 && !options.EndpointsAreGuesses ? await PlaceAsync(silent, [.. clusters[id]], id) : Permission.All;
-        if (permission == Permission.All)
+        Allowed allowed = silent.Length > 0 && !options.EndpointsAreGuesses ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id) : Allowed.All;
+        if (allowed == Allowed.All)
         {
             Learn(id);
-            _isSure = true;
+            _isVerified = true;
         }
 
-        return permission;
+        return allowed;
     }
 
-    /// <summary>Refuses if half of the endpoints or more do not answer and are not members of the cluster that does: the caller probably means another
+    /// <summary>Refuses if half of the endpoints or more do not respond and are not members of the cluster that does: the caller probably means another
     /// one.</summary>
-    private async Task<Permission> PlaceAsync(Uri[] silent, Uri[] answering, string id)
+    private async Task<Allowed> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id)
     {
         using var limit = new CancellationTokenSource(options.ConnectTimeout);
-        if (await AskAsync(answering[0], "/v1/cluster", limit.Token) is not { IsSuccess: true } answer)
+        if (await RequestAsync(responding[0], "/v1/cluster", limit.Token) is not { IsSuccess: true } response)
         {
-            return Permission.All;
+            return Allowed.All;
         }
 
-        ClusterStatus cluster = answer.Read(ApiJson.Default.ClusterStatus);
-        HashSet<string> members = [.. cluster.Members.Select(member => PlaceOf(member.Client)).OfType<string>()];
-        Uri[] strangers = [.. silent.Where(endpoint => !members.Contains(PlaceOf(endpoint)))];
+        ClusterStatus cluster = response.Read(ApiJson.Default.ClusterStatus);
+        HashSet<string> members = [.. cluster.Members.Select(member => AddressOf(member.Client)).OfType<string>()];
+        Uri[] nonMembers = [.. silent.Where(endpoint => !members.Contains(AddressOf(endpoint)))];
 
-        // If the nodes that answer have different addresses here and in their own cluster, for example behind a proxy, addresses prove nothing.
-        if (strangers.Length * 2 < options.Endpoints.Count || !answering.All(endpoint => members.Contains(PlaceOf(endpoint))))
+        // If the nodes that respond have different addresses here and in their own cluster, for example behind a proxy, addresses prove nothing.
+        if (nonMembers.Length * 2 < options.Endpoints.Count || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
-            return Permission.All;
+            return Allowed.All;
         }
 
         // Soon after its start, a node does not know the client addresses of all members yet: some silent endpoints may be theirs.
-        int nowhere = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
-        if ((strangers.Length - nowhere) * 2 < options.Endpoints.Count)
+        int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
+        if ((nonMembers.Length - withoutAddress) * 2 < options.Endpoints.Count)
         {
-            return answering.Length * 2 > cluster.Members.Count ? Permission.All
-                : string.IsNullOrEmpty(cluster.Leader) ? Permission.Reads : Permission.Nothing;
+            return responding.Length * 2 > cluster.Members.Count ? Allowed.All
+                : string.IsNullOrEmpty(cluster.Leader) ? Allowed.Reads : Allowed.Nothing;
         }
 
         throw Refuse(
-            $"{Names(answering)} {(answering.Length == 1 ? "belongs" : "belong")} to cluster {id}, which has no member at {Names(strangers)}; "
+            $"{Names(responding)} {(responding.Length == 1 ? "belongs" : "belong")} to cluster {id}, which has no member at {Names(nonMembers)}; "
             + $"no node answers there");
     }
 
-    private async Task<ApiResponse?> AskAsync(Uri endpoint, string target, CancellationToken cancellationToken) =>
+    private async Task<ApiResponse?> RequestAsync(Uri endpoint, string target, CancellationToken cancellationToken) =>
         (await transport.SendAsync(endpoint, new ApiRequest { Method = HttpMethod.Get, Target = target, OnlyEndpoint = endpoint }, cancellationToken)).Response;
 
     private static RaftStoreException Refuse(string why) => new(Outcome.NotApplied, why) { Type = RaftStoreException.WrongCluster, Detail = why };
 
     private static string Names(IEnumerable<Uri> endpoints) => string.Join(", ", endpoints.Select(endpoint => endpoint.Authority));
 
-    private static string? PlaceOf(string? address) => Uri.TryCreate(address, UriKind.Absolute, out Uri? uri) ? PlaceOf(uri) : null;
+    private static string? AddressOf(string? address) => Uri.TryCreate(address, UriKind.Absolute, out Uri? uri) ? AddressOf(uri) : null;
 
-    private static string PlaceOf(Uri endpoint) => endpoint.IsLoopback ? $"loopback:{endpoint.Port}" : endpoint.Authority;
+    private static string AddressOf(Uri endpoint) => endpoint.IsLoopback ? $"loopback:{endpoint.Port}" : endpoint.Authority;
 }

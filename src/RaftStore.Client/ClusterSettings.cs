@@ -17,8 +17,8 @@ public sealed class ClusterSettings
     /// <summary>A setting's value; null if there is no such setting.</summary>
     public string? this[string name] => _all.Find(setting => setting.Key == name).Value;
 
-    internal static ClusterSettings Read(ApiResponse answer) =>
-        new([.. answer.Read(ApiJson.Default.Settings).Select(setting => KeyValuePair.Create(setting.Key, setting.Value.ToString()))]);
+    internal static ClusterSettings Read(ApiResponse response) =>
+        new([.. response.Read(ApiJson.Default.Settings).Select(setting => KeyValuePair.Create(setting.Key, setting.Value.ToString()))]);
 
     /// <summary>A value of digits only becomes a number, any other a string.</summary>
     internal static Dictionary<string, JsonElement> ToJson(IReadOnlyDictionary<string, string> changes) => changes.ToDictionary(

@@ -44,11 +44,11 @@ public sealed class Comparison
 
     internal TransactionCompare Request { get; }
 
-    /// <summary>Compares a number of the key.</summary>
+    /// <summary>Compares the key's version, create revision or mod revision.</summary>
     public static Comparison Of(ReadOnlyMemory<byte> key, ComparisonTarget target, ComparisonOperator how, long number) =>
         new(key, Targets[(int)target], how, JsonSerializer.SerializeToElement(number, ApiJson.Default.Int64));
 
-    /// <summary>Compares a number of the key.</summary>
+    /// <summary>Compares the key's version, create revision or mod revision.</summary>
     public static Comparison Of(string key, ComparisonTarget target, ComparisonOperator how, long number) =>
         Of(Encoding.UTF8.GetBytes(key), target, how, number);
 

@@ -1,15 +1,15 @@
 namespace RaftStore.Client;
 
 /// <summary>
-/// The endpoints, and which of them is probably the leader. These are only hints: a wrong one costs time, but never causes a wrong answer.
+/// The endpoints, and which of them is probably the leader. These are only hints: a wrong one costs time, but never causes a wrong response.
 /// </summary>
-/// <remarks>Safe for use by many threads.</remarks>
+/// <remarks>Thread-safe.</remarks>
 internal sealed class EndpointSet
 {
     private readonly Lock _gate = new();
     private readonly string?[] _names;
 
-    /// <summary>Which endpoints did not answer when they were last asked.</summary>
+    /// <summary>Which endpoints did not respond when they were last asked.</summary>
     private readonly bool[] _silent;
     private int _current;
     private string? _leader;
@@ -25,7 +25,7 @@ internal sealed class EndpointSet
 
     public Uri[] All { get; }
 
-    /// <summary>Which endpoint to ask first: the leader if known, else the one that last answered. Stale reads take turns.</summary>
+    /// <summary>Which endpoint to ask first: the leader if known, else the one that last responded. Stale reads take turns.</summary>
     public int First(bool prefersLeader)
     {
         lock (_gate)
@@ -52,7 +52,7 @@ internal sealed class EndpointSet
         }
     }
 
-    /// <summary>Remembers who answered and who leads. Ignores a leader of an older term.</summary>
+    /// <summary>Remembers who responded and who leads. Ignores a leader of an older term.</summary>
     public void Learn(int endpoint, string? node, string? leader, long? term)
     {
         lock (_gate)
@@ -76,18 +76,18 @@ internal sealed class EndpointSet
         }
     }
 
-    /// <summary>Remembers whether an endpoint answers, and what it says about the leader.</summary>
-    /// <param name="answer">Null if it did not answer.</param>
-    public void Note(Uri endpoint, ApiResponse? answer)
+    /// <summary>Remembers whether an endpoint responds, and what it says about the leader.</summary>
+    /// <param name="response">Null if it did not respond.</param>
+    public void Observe(Uri endpoint, ApiResponse? response)
     {
         int index = Array.IndexOf(All, endpoint);
-        if (answer is null)
+        if (response is null)
         {
             Failed(index);
             return;
         }
 
-        Learn(index, answer.Header("RaftStore-Node"), answer.Header("RaftStore-Leader"), answer.Number("RaftStore-Term"));
+        Learn(index, response.Header("RaftStore-Node"), response.Header("RaftStore-Leader"), response.Number("RaftStore-Term"));
         lock (_gate)
         {
             _current = _silent[_current] ? index : _current;

@@ -3,8 +3,8 @@ namespace RaftStore.Client;
 /// <summary>Collects how the attempts of one call failed, to report that in one line.</summary>
 internal sealed class FailureLog
 {
-    private readonly Dictionary<Uri, string> _unanswered = [];
-    private ApiResponse? _lastAnswer;
+    private readonly Dictionary<Uri, string> _noResponse = [];
+    private ApiResponse? _lastResponse;
     private Attempt _last;
     private Uri? _lastEndpoint;
 
@@ -15,9 +15,9 @@ internal sealed class FailureLog
     public int Attempts { get; private set; }
 
     /// <summary>Whether no node of the cluster accepted a connection in this round.</summary>
-    public bool NobodyReachedThisRound { get; private set; } = true;
+    public bool AllUnreachableThisRound { get; private set; } = true;
 
-    /// <summary>The longest pause that a 429 asked for in this round. The pause of a 503 is ignored: it is in whole seconds, and an election is
+    /// <summary>The longest delay that a 429 asked for in this round. That of a 503 is ignored: it is in whole seconds, and an election is
     /// over sooner.</summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
@@ -26,7 +26,7 @@ internal sealed class FailureLog
 
     public void BeginRound()
     {
-        NobodyReachedThisRound = true;
+        AllUnreachableThisRound = true;
         RetryAfterThisRound = null;
     }
 
@@ -35,36 +35,36 @@ internal sealed class FailureLog
         Attempts++;
         _last = attempt;
         _lastEndpoint = endpoint;
-        NobodyReachedThisRound &= !attempt.MayHaveBeenSent || attempt.Response is { IsOfAnotherCluster: true };
-        if (attempt.Response is not { } answer)
+        AllUnreachableThisRound &= !attempt.MayHaveBeenSent || attempt.Response is { IsOfAnotherCluster: true };
+        if (attempt.Response is not { } response)
         {
             MayHaveBeenReceived |= attempt.MayHaveBeenSent;
-            _unanswered[endpoint] = attempt.Describe();
+            _noResponse[endpoint] = attempt.Describe();
             return;
         }
 
-        answer.Attempts = Attempts;
-        _lastAnswer = answer;
-        MayHaveBeenReceived |= answer.Outcome == Outcome.Unknown;
-        SlowestRefusal = answer.Took < SlowestRefusal ? SlowestRefusal : answer.Took;
-        if (answer.Status == 429 && answer.RetryAfter() is { } pause && !(RetryAfterThisRound >= pause))
+        response.Attempts = Attempts;
+        _lastResponse = response;
+        MayHaveBeenReceived |= response.Outcome == Outcome.Unknown;
+        SlowestRefusal = response.Elapsed < SlowestRefusal ? SlowestRefusal : response.Elapsed;
+        if (response.Status == 429 && response.RetryAfter() is { } delay && !(RetryAfterThisRound >= delay))
         {
-            RetryAfterThisRound = pause;
+            RetryAfterThisRound = delay;
         }
     }
 
-    /// <summary>The exception for a write that a node may have received but did not answer.</summary>
-    public RaftStoreException UnknownOutcome() => Unanswered(Outcome.Unknown);
+    /// <summary>The exception for a write that a node may have received without responding.</summary>
+    public RaftStoreException UnknownOutcome() => NoResponse(Outcome.Unknown);
 
-    /// <summary>The exception for a call that will not be retried. It changed nothing, unless a repeatable write was received and not answered.</summary>
-    public RaftStoreException OutOfTime(ApiRequest? call = null) => call is { IsWrite: true } && MayHaveBeenReceived ? Unanswered(Outcome.Unknown)
-        : _lastAnswer is { } answer ? answer.ToException() : Unanswered(Outcome.NotApplied);
+    /// <summary>The exception for a call that will not be retried. It changed nothing, unless a repeatable write was received and got no response.</summary>
+    public RaftStoreException GiveUp(ApiRequest? call = null) => call is { IsWrite: true } && MayHaveBeenReceived ? NoResponse(Outcome.Unknown)
+        : _lastResponse is { } response ? response.ToException() : NoResponse(Outcome.NotApplied);
 
-    private RaftStoreException Unanswered(Outcome outcome)
+    private RaftStoreException NoResponse(Outcome outcome)
     {
         string detail = outcome == Outcome.Unknown
             ? $"{NameOf(_lastEndpoint!)} {_last.Response?.Problem.Detail ?? _last.Describe()}"
-            : string.Join("; ", _unanswered.GroupBy(one => one.Value, one => NameOf(one.Key)).Select(group => $"{string.Join(", ", group)} {group.Key}"));
+            : string.Join("; ", _noResponse.GroupBy(one => one.Value, one => NameOf(one.Key)).Select(group => $"{string.Join(", ", group)} {group.Key}"));
         return new RaftStoreException(outcome, detail, _last.Error)
         {
             Detail = detail,

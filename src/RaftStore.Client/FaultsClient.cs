@@ -3,7 +3,7 @@ using RaftStore.Contracts;
 namespace RaftStore.Client;
 
 /// <summary>Injects faults into nodes that run with <c>--enable-fault-injection</c>. Thread-safe.</summary>
-/// <remarks>Every call is about one node, and throws <see cref="RaftStoreException"/> if that node does not answer or refuses. Status 404 means
+/// <remarks>Every call is about one node, and throws <see cref="RaftStoreException"/> if that node does not respond or refuses. Status 404 means
 /// that fault injection is off. Faults last until <see cref="HealAsync"/> or a restart of the node.</remarks>
 public sealed class FaultsClient
 {

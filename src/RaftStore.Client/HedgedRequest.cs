@@ -2,7 +2,7 @@ namespace RaftStore.Client;
 
 /// <summary>
 /// The running attempts of one call. A write has at most one. A read may have several: if a node is slow, the next one is asked too, and the
-/// first answer wins.
+/// first response wins.
 /// </summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class HedgedRequest
@@ -15,25 +15,25 @@ internal sealed class HedgedRequest
     /// <summary>Whether an attempt at that endpoint is running.</summary>
     public bool Includes(int endpoint) => _running.Exists(running => running.Endpoint == endpoint);
 
-    public void Enter(int endpoint, Task<Attempt> attempt) => _running.Add((endpoint, attempt));
+    public void Add(int endpoint, Task<Attempt> attempt) => _running.Add((endpoint, attempt));
 
     /// <summary>Waits for an attempt to end and removes it; null if none ends in time.</summary>
-    public async Task<(int Endpoint, Attempt Attempt)?> FirstAsync(TimeSpan patience, CancellationToken cancellationToken)
+    public async Task<(int Endpoint, Attempt Attempt)?> FirstAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task patienceOver = Task.Delay(patience, limit.Token);
+        Task timer = Task.Delay(timeout, limit.Token);
 #pragma warning disable VSTHRD003 // The caller started the attempts, and they need no synchronization context.
-        Task first = await Task.WhenAny([patienceOver, .. _running.Select(running => running.Attempt)]);
-        if (first == patienceOver)
+        Task first = await Task.WhenAny([timer, .. _running.Select(running => running.Attempt)]);
+        if (first == timer)
         {
             cancellationToken.ThrowIfCancellationRequested();
             return null;
         }
 
         await limit.CancelAsync();
-        int place = _running.FindIndex(running => running.Attempt == first);
-        (int endpoint, Task<Attempt> attempt) = _running[place];
-        _running.RemoveAt(place);
+        int index = _running.FindIndex(running => running.Attempt == first);
+        (int endpoint, Task<Attempt> attempt) = _running[index];
+        _running.RemoveAt(index);
         return (endpoint, await attempt);
 #pragma warning restore VSTHRD003
     }

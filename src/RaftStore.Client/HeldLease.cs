@@ -22,7 +22,7 @@ public sealed class HeldLease : IAsyncDisposable
     /// <summary>Cancelled once the lease has ended, or may have, because it could not be renewed in time. Its keys are then gone, or soon will be.</summary>
     public CancellationToken Lost => _lost.Token;
 
-    /// <summary>Stops renewing, and revokes the lease. If no node answers, it ends by itself after its time to live.</summary>
+    /// <summary>Stops renewing, and revokes the lease. If no node responds, it ends by itself after its time to live.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_stop.IsCancellationRequested)
@@ -40,7 +40,7 @@ public sealed class HeldLease : IAsyncDisposable
         }
         catch (RaftStoreException)
         {
-            // Nobody renews it any more.
+            // The lease is no longer renewed, so it expires by itself.
         }
 
         _stop.Dispose();
@@ -51,7 +51,7 @@ public sealed class HeldLease : IAsyncDisposable
     private async Task RenewAsync(long renewedAt)
     {
         TimeProvider time = TimeProvider.System;
-        TimeSpan pause = _lease.Ttl / 3;
+        TimeSpan delay = _lease.Ttl / 3;
         while (!_stop.IsCancellationRequested)
         {
             TimeSpan left = _lease.Ttl - time.GetElapsedTime(renewedAt);
@@ -61,25 +61,25 @@ public sealed class HeldLease : IAsyncDisposable
                 return;
             }
 
-            await Task.Delay(pause < left ? pause : left, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            long askedAt = time.GetTimestamp();
+            await Task.Delay(delay < left ? delay : left, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            long sentAt = time.GetTimestamp();
             switch (await TryRenewAsync(_lease.Ttl - time.GetElapsedTime(renewedAt)))
             {
                 case true:
-                    renewedAt = askedAt;
-                    pause = _lease.Ttl / 3;
+                    renewedAt = sentAt;
+                    delay = _lease.Ttl / 3;
                     break;
                 case false:
                     await _lost.CancelAsync();
                     return;
                 default:
-                    pause = _lease.Ttl / 20;
+                    delay = _lease.Ttl / 20;
                     break;
             }
         }
     }
 
-    /// <returns>False if the lease has ended; null if no node answered.</returns>
+    /// <returns>False if the lease has ended; null if no node responded.</returns>
     private async Task<bool?> TryRenewAsync(TimeSpan atMost)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);

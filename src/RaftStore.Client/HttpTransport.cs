@@ -5,7 +5,7 @@ using System.Net.Http.Headers;
 namespace RaftStore.Client;
 
 /// <summary>Sends one attempt to one endpoint and reports how it ended. Owns the connections.</summary>
-/// <remarks>Safe for use by many threads.</remarks>
+/// <remarks>Thread-safe.</remarks>
 internal sealed class HttpTransport : IDisposable
 {
     private readonly HttpMessageInvoker _http;
@@ -70,10 +70,10 @@ internal sealed class HttpTransport : IDisposable
         long startedAt = Stopwatch.GetTimestamp();
         try
         {
-            using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken);
-            ApiResponse answer = await ApiResponse.ReadAsync(response, call, endpoint, _maxResponseBytes, cancellationToken);
-            answer.Took = Stopwatch.GetElapsedTime(startedAt);
-            return new Attempt(answer);
+            using HttpResponseMessage message = await _http.SendAsync(request, cancellationToken);
+            ApiResponse response = await ApiResponse.ReadAsync(message, call, endpoint, _maxResponseBytes, cancellationToken);
+            response.Elapsed = Stopwatch.GetElapsedTime(startedAt);
+            return new Attempt(response);
         }
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
         {
@@ -81,27 +81,27 @@ internal sealed class HttpTransport : IDisposable
         }
     }
 
-    /// <summary>Sends the call once. If the status is 200, the caller reads the body and disposes of the answer.</summary>
-    /// <returns>The answer; or null, and how the attempt ended.</returns>
-    public async Task<(HttpResponseMessage? Response, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
+    /// <summary>Sends the call once. If the status is 200, the caller reads the body and disposes of the message.</summary>
+    /// <returns>The response; or null, and how the attempt ended.</returns>
+    public async Task<(HttpResponseMessage? Message, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = Request(endpoint, call);
-        HttpResponseMessage? response = null;
+        HttpResponseMessage? message = null;
         try
         {
-            response = await _http.SendAsync(request, cancellationToken);
-            if (response.StatusCode == HttpStatusCode.OK)
+            message = await _http.SendAsync(request, cancellationToken);
+            if (message.StatusCode == HttpStatusCode.OK)
             {
-                return (response, default);
+                return (message, default);
             }
 
-            ApiResponse answer = await ApiResponse.ReadAsync(response, call, endpoint, _maxResponseBytes, cancellationToken);
-            response.Dispose();
-            return (null, new Attempt(answer));
+            ApiResponse response = await ApiResponse.ReadAsync(message, call, endpoint, _maxResponseBytes, cancellationToken);
+            message.Dispose();
+            return (null, new Attempt(response));
         }
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
         {
-            response?.Dispose();
+            message?.Dispose();
             return (null, new Attempt(e, !NeverConnected(e), e is OperationCanceledException));
         }
     }

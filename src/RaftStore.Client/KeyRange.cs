@@ -33,7 +33,7 @@ public readonly struct KeyRange
     /// <summary>Whether the range holds every key.</summary>
     public bool IsEverything => _start.IsEmpty && _end.IsEmpty;
 
-    /// <summary>What a listing has left after one of its keys.</summary>
+    /// <summary>The rest of the range after one of its keys, in the direction of the listing.</summary>
     internal KeyRange After(ReadOnlyMemory<byte> key, bool reverse)
     {
         if (reverse)

@@ -29,8 +29,8 @@ public sealed class LeasesClient
     /// <param name="cancellationToken">Cancels the call, not the lease.</param>
     public async Task<HeldLease> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
     {
-        long askedAt = TimeProvider.System.GetTimestamp();
-        return new HeldLease(this, await GrantAsync(ttl, id: null, cancellationToken), askedAt);
+        long sentAt = TimeProvider.System.GetTimestamp();
+        return new HeldLease(this, await GrantAsync(ttl, id: null, cancellationToken), sentAt);
     }
 
     /// <summary>Renews a lease.</summary>
@@ -38,9 +38,9 @@ public sealed class LeasesClient
     public async Task<Lease?> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
         // Renewing twice does no harm, so this counts as a read, and is repeated on another node if one dies.
-        ApiResponse answer = await _runner.RunAsync(
+        ApiResponse response = await _runner.RunAsync(
             new ApiRequest { Method = HttpMethod.Post, Target = $"{LeasesTarget}/{Text(id)}/keepalive", PrefersLeader = true }, cancellationToken);
-        return ReadOrNull(answer);
+        return ReadOrNull(response);
     }
 
     /// <summary>Reads one lease.</summary>
@@ -54,48 +54,48 @@ public sealed class LeasesClient
     /// <summary>Reads all leases, in the order of their ids.</summary>
     public async Task<IReadOnlyList<Lease>> ListAsync(CancellationToken cancellationToken = default)
     {
-        ApiResponse answer = await _runner.RunAsync(ApiRequest.Get(LeasesTarget), cancellationToken);
-        return [.. answer.Read(ApiJson.Default.LeaseList).Leases.Select(lease => ToLease(answer, lease))];
+        ApiResponse response = await _runner.RunAsync(ApiRequest.Get(LeasesTarget), cancellationToken);
+        return [.. response.Read(ApiJson.Default.LeaseList).Leases.Select(lease => ToLease(response, lease))];
     }
 
     /// <summary>Ends a lease now, and deletes its keys in one revision.</summary>
     /// <returns>How many keys it deleted; null if there is no such lease.</returns>
     public async Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default)
     {
-        ApiResponse answer = await _runner.RunAsync(ApiRequest.Write(HttpMethod.Delete, $"{LeasesTarget}/{Text(id)}"), cancellationToken);
-        return IsMissing(answer) ? null : answer.Read(ApiJson.Default.DeleteResponse).Deleted;
+        ApiResponse response = await _runner.RunAsync(ApiRequest.Write(HttpMethod.Delete, $"{LeasesTarget}/{Text(id)}"), cancellationToken);
+        return IsMissing(response) ? null : response.Read(ApiJson.Default.DeleteResponse).Deleted;
     }
 
     private static string Text(long id) => id.ToString(CultureInfo.InvariantCulture);
 
-    private static bool IsMissing(ApiResponse answer) => answer.Status == 404 && answer.Problem.Type == ErrorTypes.LeaseNotFound;
+    private static bool IsMissing(ApiResponse response) => response.Status == 404 && response.Problem.Type == ErrorTypes.LeaseNotFound;
 
-    private static Lease? ReadOrNull(ApiResponse answer) => IsMissing(answer) ? null : Read(answer);
+    private static Lease? ReadOrNull(ApiResponse response) => IsMissing(response) ? null : Read(response);
 
-    private static Lease Read(ApiResponse answer) => ToLease(answer, answer.Read(ApiJson.Default.LeaseInfo));
+    private static Lease Read(ApiResponse response) => ToLease(response, response.Read(ApiJson.Default.LeaseInfo));
 
-    private static Lease ToLease(ApiResponse answer, LeaseInfo lease) => new()
+    private static Lease ToLease(ApiResponse response, LeaseInfo lease) => new()
     {
         Id = lease.Id,
-        Ttl = Duration(answer, lease.Ttl),
-        Remaining = lease.Remaining is { } remaining ? Duration(answer, remaining) : null,
+        Ttl = Duration(response, lease.Ttl),
+        Remaining = lease.Remaining is { } remaining ? Duration(response, remaining) : null,
         Keys = lease.Keys,
     };
 
-    private static TimeSpan Duration(ApiResponse answer, string text) => ApiDuration.TryParse(text, out long milliseconds)
-        ? TimeSpan.FromMilliseconds(milliseconds) : throw answer.Malformed($"'{text}' is not a duration");
+    private static TimeSpan Duration(ApiResponse response, string text) => ApiDuration.TryParse(text, out long milliseconds)
+        ? TimeSpan.FromMilliseconds(milliseconds) : throw response.Malformed($"'{text}' is not a duration");
 }
 
 /// <summary>A lease: keys written under it are deleted together when it ends. It ends a time to live after its last renewal.</summary>
 public sealed class Lease
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The lease's id.</summary>
     public required long Id { get; init; }
 
     /// <summary>How long it lives after each renewal.</summary>
     public required TimeSpan Ttl { get; init; }
 
-    /// <summary>How long it still lives, if the answer says so.</summary>
+    /// <summary>How long it still lives, if the response says so.</summary>
     public TimeSpan? Remaining { get; init; }
 
     /// <summary>Its keys, in byte order, if they were asked for.</summary>

@@ -15,7 +15,7 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
     private const int MaxPageBytes = 4 << 20;
 
     /// <summary>How many connections in a row may break before their first item.</summary>
-    private const int MaxFruitlessAttempts = 3;
+    private const int MaxEmptyAttempts = 3;
 
     private long? _revision = options.Revision;
     private ReadOnlyMemory<byte> _lastKey;
@@ -23,21 +23,21 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
 
     /// <summary>Returns the items in pages; at least one, which may be empty.</summary>
     /// <exception cref="RaftStoreException">No node sent the rest in time, or the revision is compacted (status 410).</exception>
-    public async IAsyncEnumerable<ListPage> RunAsync([EnumeratorCancellation] CancellationToken user)
+    public async IAsyncEnumerable<ListPage> RunAsync([EnumeratorCancellation] CancellationToken caller)
     {
         (List<KvItem> page, long pageBytes) = ([], 0);
-        for (int fruitless = 1; ; fruitless++)
+        for (int emptyAttempts = 1; ; emptyAttempts++)
         {
-            using HttpResponseMessage response = await new StreamOpener(client, cluster, endpoints) { Accept = MediaType }.BeginAsync(Target(), user);
-            ApiResponse head = ApiResponse.HeadOf(response, new Uri(response.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority)));
+            using HttpResponseMessage message = await new StreamOpener(client, cluster, endpoints) { Accept = MediaType }.BeginAsync(Target(), caller);
+            ApiResponse head = ApiResponse.HeadOf(message, new Uri(message.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority)));
             _revision ??= head.Number("RaftStore-Revision") ?? throw head.Malformed("without the header RaftStore-Revision");
-            using StreamReader body = new(await response.Content.ReadAsStreamAsync(user));
+            using StreamReader body = new(await message.Content.ReadAsStreamAsync(caller));
             (string? Text, bool IsBroken) line = default;
-            while (_count != options.Limit && (line = await ReadLineAsync(body, user)).Text is { } text)
+            while (_count != options.Limit && (line = await ReadLineAsync(body, caller)).Text is { } text)
             {
                 KvItem item = Parse(text, head);
                 page.Add(item);
-                (_lastKey, _count, fruitless, pageBytes) = (item.Key, _count + 1, 0, pageBytes + item.Key.Length + item.Value.Length);
+                (_lastKey, _count, emptyAttempts, pageBytes) = (item.Key, _count + 1, 0, pageBytes + item.Key.Length + item.Value.Length);
                 if (page.Count == options.PageSize || pageBytes >= MaxPageBytes)
                 {
                     yield return new ListPage { Revision = _revision.Value, Items = page };
@@ -50,7 +50,7 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
                 break;
             }
 
-            if (fruitless == MaxFruitlessAttempts)
+            if (emptyAttempts == MaxEmptyAttempts)
             {
                 throw new RaftStoreException(Outcome.NotApplied, $"{head.Endpoint.Authority} stopped sending after {_count} keys") { Endpoint = head.Endpoint };
             }
@@ -96,20 +96,20 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
     }
 
     /// <returns>No text at the end of the body, or if the connection is broken.</returns>
-    private async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(StreamReader body, CancellationToken user)
+    private async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(StreamReader body, CancellationToken caller)
     {
-        using var silence = CancellationTokenSource.CreateLinkedTokenSource(user);
+        using var idleTimeout = CancellationTokenSource.CreateLinkedTokenSource(caller);
         try
         {
-            ValueTask<string?> reading = body.ReadLineAsync(silence.Token);
+            ValueTask<string?> reading = body.ReadLineAsync(idleTimeout.Token);
             if (!reading.IsCompleted)
             {
-                silence.CancelAfter(client.Timeout);
+                idleTimeout.CancelAfter(client.Timeout);
             }
 
             return (await reading, false);
         }
-        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !user.IsCancellationRequested))
+        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !caller.IsCancellationRequested))
         {
             return (null, true);
         }

@@ -2,7 +2,7 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
-/// <summary>Takes locks. Thread-safe.</summary>
+/// <summary>Acquires locks. Thread-safe.</summary>
 public sealed class LocksClient
 {
     private static readonly TimeSpan DefaultTtl = TimeSpan.FromSeconds(10);
@@ -16,17 +16,17 @@ public sealed class LocksClient
         _leases = leases;
     }
 
-    /// <summary>Takes a lock, and holds it until the result is disposed of.</summary>
+    /// <summary>Acquires a lock, and holds it until the result is disposed of.</summary>
     /// <param name="name">The lock's name.</param>
     /// <param name="wait">How long to wait for it; zero does not wait.</param>
     /// <param name="ttl">How soon others get the lock if this process dies; null for 10 seconds.</param>
-    /// <param name="owner">What this process calls itself, for others to see; null for a random name.</param>
+    /// <param name="owner">The owner's name, which others can read; null for a random name.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>Null if somebody else held the lock all the time.</returns>
+    /// <returns>Null if somebody else held the lock until the wait timed out.</returns>
     public async Task<HeldLock?> AcquireAsync(
         string name, TimeSpan wait, TimeSpan? ttl = null, string? owner = null, CancellationToken cancellationToken = default)
     {
-        // With a name of its own, the claim can be made on several nodes, and keeps its place if one of them hangs.
+        // With an owner, the request can be sent to several nodes, and keeps its position in the queue if one of them hangs.
         string self = owner ?? Guid.NewGuid().ToString("N");
         TimeSpan lifetime = ttl ?? DefaultTtl;
         if (await TryAcquireAsync(name, wait, lifetime, self, cancellationToken) is null)
@@ -34,22 +34,22 @@ public sealed class LocksClient
             return null;
         }
 
-        // Another node may still work on an earlier attempt, and would give the lock back. It does not if this one is the last that has asked.
-        long askedAt = TimeProvider.System.GetTimestamp();
+        // Another node may still work on an earlier attempt, and release the lock when it gives up. A newer request prevents that.
+        long sentAt = TimeProvider.System.GetTimestamp();
         return await TryAcquireAsync(name, TimeSpan.Zero, lifetime, self, cancellationToken) is { } held
-            ? new HeldLock(new Fence(name, held.Token), new HeldLease(_leases, new Lease { Id = held.Lease, Ttl = lifetime }, askedAt)) : null;
+            ? new HeldLock(new Fence(name, held.Token), new HeldLease(_leases, new Lease { Id = held.Lease, Ttl = lifetime }, sentAt)) : null;
     }
 
     private async Task<LockInfo?> TryAcquireAsync(string name, TimeSpan wait, TimeSpan ttl, string owner, CancellationToken cancellationToken)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/locks/" + Uri.EscapeDataString(name))
             .WithJson(new(ApiDuration.Format(ttl), ApiDuration.Format(wait), owner), ApiJson.Default.AcquireLockRequest);
-        ApiResponse answer = await _runner.RunAsync(call with { IsRepeatable = true, Wait = wait }, cancellationToken);
-        return answer.Status == 409 ? null : answer.Read(ApiJson.Default.LockInfo);
+        ApiResponse response = await _runner.RunAsync(call with { IsRepeatable = true, Wait = wait }, cancellationToken);
+        return response.Status == 409 ? null : response.Read(ApiJson.Default.LockInfo);
     }
 }
 
-/// <summary>A lock that this process holds. Dispose of it to give it back.</summary>
+/// <summary>A lock that this process holds. Dispose of it to release it.</summary>
 public sealed class HeldLock : IAsyncDisposable
 {
     private readonly HeldLease _lease;
@@ -64,12 +64,12 @@ public sealed class HeldLock : IAsyncDisposable
     /// pause, when somebody else already holds the lock.</summary>
     public Fence Fence { get; }
 
-    /// <summary>The lock's lease. Keys written under it are deleted when the lock is given back or lost.</summary>
+    /// <summary>The lock's lease. Keys written under it are deleted when the lock is released or lost.</summary>
     public long Lease => _lease.Id;
 
     /// <summary>Cancelled once the lock is lost, or may be, because it could not be renewed in time.</summary>
     public CancellationToken Lost => _lease.Lost;
 
-    /// <summary>Gives the lock to the next in the queue.</summary>
+    /// <summary>Releases the lock. The next waiter gets it.</summary>
     public ValueTask DisposeAsync() => _lease.DisposeAsync();
 }

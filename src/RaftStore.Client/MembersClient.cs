@@ -13,14 +13,14 @@ public sealed class MembersClient
 
     internal MembersClient(RequestRunner runner) => _runner = runner;
 
-    /// <summary>Adds a member. It gets a vote once it has caught up. Its process must be running: the cluster checks that it answers.</summary>
+    /// <summary>Adds a member. It gets a vote once it has caught up. Its process must be running: the cluster checks that it responds.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use, if known.</param>
     /// <param name="promote">False gives it no vote until <see cref="PromoteAsync"/>.</param>
-    /// <param name="force">Adds it even if no node, or another one, answers at <paramref name="peer"/>.</param>
+    /// <param name="force">Adds it even if no node, or another one, responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>Its id.</returns>
+    /// <returns>The new member's id.</returns>
     public Task<string> AddAsync(string name, string peer, string? client = null, bool promote = true, bool force = false,
         CancellationToken cancellationToken = default)
         => AddAsync(MembersTarget + Forced(force), new AddMemberRequest(name, peer, client, promote), cancellationToken);
@@ -33,7 +33,7 @@ public sealed class MembersClient
     /// <param name="member">Its id or name.</param>
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use.</param>
-    /// <param name="force">Changes them even if another node answers at <paramref name="peer"/>.</param>
+    /// <param name="force">Changes them even if another node responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<string> UpdateAsync(string member, string? peer, string? client, bool force = false, CancellationToken cancellationToken = default)
         => ChangeAsync(
@@ -52,7 +52,7 @@ public sealed class MembersClient
     /// <param name="member">The id or name of the member that leaves.</param>
     /// <param name="name">The new member's name.</param>
     /// <param name="peer">The host:port of the new member that others dial.</param>
-    /// <param name="force">Replaces it even if a third node answers at <paramref name="peer"/>.</param>
+    /// <param name="force">Replaces it even if a third node responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The new member's id.</returns>
     public Task<string> ReplaceAsync(string member, string name, string peer, bool force = false, CancellationToken cancellationToken = default)
@@ -69,8 +69,8 @@ public sealed class MembersClient
         return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.RepairProgress);
     }
 
-    /// <summary>Hands leadership to another voter.</summary>
-    /// <param name="to">The next leader; null for the voter that is best prepared.</param>
+    /// <summary>Transfers leadership to another voter.</summary>
+    /// <param name="to">The next leader; null for the most up-to-date voter.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The name of the leader.</returns>
     public async Task<string> TransferAsync(string? to, CancellationToken cancellationToken = default)

@@ -47,7 +47,7 @@ public sealed class Operation
     /// <param name="limit">The most items to return; null for all, if the cluster's setting <c>rangeKeysMax</c> allows it.</param>
     public static Operation Get(KeyRange range, int? limit = null) => new(new(Get: range.ApplyTo(new GetOperation(limit))), onlyReads: true);
 
-    /// <summary>Carries out a nested transaction. Its comparisons also see the state before the outermost transaction.</summary>
+    /// <summary>Runs a nested transaction. Its comparisons also see the state before the outermost transaction.</summary>
     public static Operation Transact(Transaction nested)
     {
         ArgumentNullException.ThrowIfNull(nested);

@@ -11,7 +11,7 @@ public sealed class PutOptions
     /// <summary>Whether to return the replaced version.</summary>
     public bool WithPrevious { get; init; }
 
-    /// <summary>A text that no other write has. With it, the client can repeat the write until it knows the outcome, and it is still applied once.</summary>
+    /// <summary>A unique key of 1 to 64 visible ASCII characters. The client then retries until it knows the outcome; the write applies once.</summary>
     public string? IdempotencyKey { get; init; }
 
     /// <summary>The lock that must still be held when the write is applied; null for none. If it is not, the write fails with status 412.</summary>
@@ -24,7 +24,7 @@ public sealed class PutOptions
     public TimeSpan? Ttl { get; init; }
 }
 
-/// <summary>The answer to a write of one key.</summary>
+/// <summary>The response to a write of one key.</summary>
 public sealed class PutResult
 {
     /// <summary>Whether the value was written. False only if a condition did not hold.</summary>
@@ -39,11 +39,11 @@ public sealed class PutResult
     /// <summary>The version that was replaced, if it was asked for and there was one.</summary>
     public KvItem? Previous { get; init; }
 
-    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the answer does not say.</summary>
+    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response does not say.</summary>
     public long? CurrentModRevision { get; init; }
 }
 
-/// <summary>The answer to a deletion of one key or of a range.</summary>
+/// <summary>The response to a deletion of one key or of a range.</summary>
 public sealed class DeleteResult
 {
     /// <summary>False only if a condition did not hold.</summary>
@@ -55,6 +55,6 @@ public sealed class DeleteResult
     /// <summary>How many keys were deleted.</summary>
     public long Deleted { get; init; }
 
-    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the answer does not say.</summary>
+    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response does not say.</summary>
     public long? CurrentModRevision { get; init; }
 }

@@ -7,7 +7,7 @@ namespace RaftStore.Client;
 
 /// <summary>
 /// A client of one RaftStore cluster. It asks the leader first, tries the next endpoint when one fails, and retries only
-/// what is safe: reads, and writes that certainly changed nothing. If a node may have received a write but did not answer,
+/// what is safe: reads, and writes that certainly changed nothing. If a node may have received a write but did not respond,
 /// the write is not sent again: it fails with <see cref="Outcome.Unknown"/>.
 /// </summary>
 /// <remarks>
@@ -76,25 +76,25 @@ public sealed class RaftStoreClient : IDisposable
         }
 
         RequestTarget target = RequestTarget.Of(key.Span).Add(options);
-        ApiResponse answer = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
-        if (answer.Status != 200 && (answer.Status != 404 || answer.Number("RaftStore-Revision") is null))
+        ApiResponse response = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
+        if (response.Status != 200 && (response.Status != 404 || response.Number("RaftStore-Revision") is null))
         {
-            throw answer.ToException();
+            throw response.ToException();
         }
 
-        KvItem? item = answer.Status == 404 ? null : new KvItem
+        KvItem? item = response.Status == 404 ? null : new KvItem
         {
             Key = key,
-            Value = answer.Body,
-            CreateRevision = Required(answer, "RaftStore-Create-Revision"),
-            ModRevision = Required(answer, "RaftStore-Mod-Revision"),
-            Version = Required(answer, "RaftStore-Version"),
-            Lease = answer.Number("RaftStore-Lease") ?? 0,
+            Value = response.Body,
+            CreateRevision = Required(response, "RaftStore-Create-Revision"),
+            ModRevision = Required(response, "RaftStore-Mod-Revision"),
+            Version = Required(response, "RaftStore-Version"),
+            Lease = response.Number("RaftStore-Lease") ?? 0,
         };
-        TimeSpan? staleness = answer.Number("RaftStore-Staleness-Ms") is { } ms ? TimeSpan.FromMilliseconds(ms) : null;
-        return new GetResult(item, Required(answer, "RaftStore-Revision"), answer.Header("RaftStore-Node"), staleness)
+        TimeSpan? staleness = response.Number("RaftStore-Staleness-Ms") is { } ms ? TimeSpan.FromMilliseconds(ms) : null;
+        return new GetResult(item, Required(response, "RaftStore-Revision"), response.Header("RaftStore-Node"), staleness)
         {
-            DeletedRevision = item is null ? answer.Number("RaftStore-Deleted-Revision") : null,
+            DeletedRevision = item is null ? response.Number("RaftStore-Deleted-Revision") : null,
         };
     }
 
@@ -109,13 +109,13 @@ public sealed class RaftStoreClient : IDisposable
     {
         options ??= new PutOptions();
         RequestTarget target = RequestTarget.Of(key.Span).Add(options);
-        ApiResponse answer = await _runner.RunAsync(Write(HttpMethod.Put, target, value, options.Condition, options), cancellationToken);
-        if (IsFailedCondition(answer, options.Condition))
+        ApiResponse response = await _runner.RunAsync(Write(HttpMethod.Put, target, value, options.Condition, options), cancellationToken);
+        if (IsFailedCondition(response, options.Condition))
         {
-            return new PutResult { Applied = false, Revision = answer.Number("RaftStore-Revision") ?? 0, CurrentModRevision = answer.TaggedRevision() };
+            return new PutResult { Applied = false, Revision = response.Number("RaftStore-Revision") ?? 0, CurrentModRevision = response.TaggedRevision() };
         }
 
-        PutKeyResponse result = answer.Read(ApiJson.Default.PutKeyResponse);
+        PutKeyResponse result = response.Read(ApiJson.Default.PutKeyResponse);
         return new PutResult { Applied = true, Revision = result.Revision, Version = result.Version, Previous = result.Prev };
     }
 
@@ -128,13 +128,13 @@ public sealed class RaftStoreClient : IDisposable
     public async Task<DeleteResult> DeleteAsync(ReadOnlyMemory<byte> key, WriteCondition condition = default, CancellationToken cancellationToken = default)
     {
         RequestTarget target = RequestTarget.Of(key.Span);
-        ApiResponse answer = await _runner.RunAsync(Write(HttpMethod.Delete, target, default, condition), cancellationToken);
-        if (IsFailedCondition(answer, condition))
+        ApiResponse response = await _runner.RunAsync(Write(HttpMethod.Delete, target, default, condition), cancellationToken);
+        if (IsFailedCondition(response, condition))
         {
-            return new DeleteResult { Applied = false, Revision = answer.Number("RaftStore-Revision") ?? 0, CurrentModRevision = answer.TaggedRevision() };
+            return new DeleteResult { Applied = false, Revision = response.Number("RaftStore-Revision") ?? 0, CurrentModRevision = response.TaggedRevision() };
         }
 
-        return Deleted(answer);
+        return Deleted(response);
     }
 
     /// <summary>Deletes every key of a range in one revision.</summary>
@@ -150,23 +150,23 @@ public sealed class RaftStoreClient : IDisposable
         return Deleted(await _runner.RunAsync(Write(HttpMethod.Delete, RequestTarget.Of(range), default, WriteCondition.None), cancellationToken));
     }
 
-    /// <summary>Compares, then carries out one of two lists of operations in one revision. When this returns, a majority has it on disk.</summary>
+    /// <summary>Compares, then runs one of two lists of operations in one revision. When this returns, a majority has it on disk.</summary>
     /// <exception cref="RaftStoreException">Status 400 or 413: the transaction breaks a rule or a limit, and nothing was done.</exception>
     public async Task<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(transaction.ToRequest(), ApiJson.Default.TransactionRequest);
-        ApiResponse answer = await _runner.RunAsync(Transact(json, isWrite: !transaction.OnlyReads, transaction), cancellationToken);
-        return TransactionResult.Of(answer.Read(ApiJson.Default.TransactionResponse));
+        ApiResponse response = await _runner.RunAsync(Transact(json, isWrite: !transaction.OnlyReads, transaction), cancellationToken);
+        return TransactionResult.Of(response.Read(ApiJson.Default.TransactionResponse));
     }
 
-    /// <summary>Carries out a transaction that is written as the HTTP API's JSON.</summary>
-    /// <returns>Whether all comparisons held, and the answer's JSON.</returns>
+    /// <summary>Runs a transaction that is written as the HTTP API's JSON.</summary>
+    /// <returns>Whether all comparisons held, and the response's JSON.</returns>
     /// <exception cref="RaftStoreException">Status 400 or 413: the transaction breaks a rule or a limit, and nothing was done.</exception>
     public async Task<(bool Succeeded, ReadOnlyMemory<byte> Response)> TransactAsync(ReadOnlyMemory<byte> json, CancellationToken cancellationToken = default)
     {
-        ApiResponse answer = await _runner.RunAsync(Transact(json, isWrite: true), cancellationToken);
-        return (answer.Read(ApiJson.Default.TransactionSummary).Succeeded, answer.Body);
+        ApiResponse response = await _runner.RunAsync(Transact(json, isWrite: true), cancellationToken);
+        return (response.Read(ApiJson.Default.TransactionSummary).Succeeded, response.Body);
     }
 
     /// <summary>Lists one page of a range, in byte order.</summary>
@@ -191,11 +191,11 @@ public sealed class RaftStoreClient : IDisposable
             target.Add("cursor", Uri.EscapeDataString(cursor));
         }
 
-        ApiResponse answer = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
-        ListResponse page = answer.Read(ApiJson.Default.ListResponse);
+        ApiResponse response = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
+        ListResponse page = response.Read(ApiJson.Default.ListResponse);
         if (page.More && string.IsNullOrEmpty(page.Cursor))
         {
-            throw answer.Malformed("it announces another page without a cursor");
+            throw response.Malformed("it announces another page without a cursor");
         }
 
         return new ListPage { Revision = page.Revision, Items = page.Items ?? [], Cursor = page.More ? page.Cursor : null };
@@ -217,16 +217,16 @@ public sealed class RaftStoreClient : IDisposable
 
     /// <summary>Watches a range: returns every later change once and in order, until the caller stops. If a connection breaks, it continues on another node
     /// without missing a change.</summary>
-    /// <exception cref="RaftStoreException">No node answered in time, or the next changes are compacted (<see cref="RaftStoreException.Compacted"/>): list the
+    /// <exception cref="RaftStoreException">No node responded in time, or the next changes are compacted (<see cref="RaftStoreException.Compacted"/>): list the
     /// keys, and watch from the revision after the list's.</exception>
     public IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default) =>
         WatchAsync(RequestTarget.OfWatch(options ?? new()).Add(range), options, cancellationToken);
 
-    /// <summary>Watches one key in the same way.</summary>
+    /// <summary>Watches one key, with the guarantees of a watch of a range.</summary>
     public IAsyncEnumerable<WatchUpdate> WatchAsync(ReadOnlyMemory<byte> key, WatchOptions? options = null, CancellationToken cancellationToken = default) =>
         WatchAsync(RequestTarget.OfWatch(options ?? new()).AddBytes("key", key.Span), options, cancellationToken);
 
-    /// <summary>Watches one key in the same way.</summary>
+    /// <summary>Watches one key, with the guarantees of a watch of a range.</summary>
     public IAsyncEnumerable<WatchUpdate> WatchAsync(string key, WatchOptions? options = null, CancellationToken cancellationToken = default) =>
         WatchAsync(Encoding.UTF8.GetBytes(key), options, cancellationToken);
 
@@ -242,11 +242,11 @@ public sealed class RaftStoreClient : IDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).AddRevision(options.Revision);
-        ApiResponse answer = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
-        return answer.Read(ApiJson.Default.ListResponse).Count;
+        ApiResponse response = await _runner.RunAsync(Read(target, options.Consistency), cancellationToken);
+        return response.Read(ApiJson.Default.ListResponse).Count;
     }
 
-    /// <summary>Drops the history before a revision. The present values stay.</summary>
+    /// <summary>Drops the history before a revision. Current values are kept.</summary>
     /// <returns>The store's revision.</returns>
     /// <exception cref="RaftStoreException">Status 410: that history is dropped already. Status 400: the revision is in the future.</exception>
     public async Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default)
@@ -276,7 +276,7 @@ public sealed class RaftStoreClient : IDisposable
     }
 
     /// <summary>Asks for the members and the leader. Asks the leader first, since it knows most.</summary>
-    /// <param name="endpoint">The only node to ask; null lets any node answer.</param>
+    /// <param name="endpoint">The only node to ask; null lets any node respond.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<ClusterStatus> ClusterAsync(Uri? endpoint = null, CancellationToken cancellationToken = default)
     {
@@ -350,17 +350,17 @@ public sealed class RaftStoreClient : IDisposable
         Fence = transaction?.Fence ?? _fence,
     };
 
-    private static DeleteResult Deleted(ApiResponse answer)
+    private static DeleteResult Deleted(ApiResponse response)
     {
-        DeleteResponse result = answer.Read(ApiJson.Default.DeleteResponse);
+        DeleteResponse result = response.Read(ApiJson.Default.DeleteResponse);
         return new DeleteResult { Applied = true, Revision = result.Revision, Deleted = result.Deleted };
     }
 
-    private static bool IsFailedCondition(ApiResponse answer, WriteCondition condition) => answer.Status == 412 && condition != WriteCondition.None
-        && answer.Problem.Type != ErrorTypes.FenceFailed;
+    private static bool IsFailedCondition(ApiResponse response, WriteCondition condition) => response.Status == 412 && condition != WriteCondition.None
+        && response.Problem.Type != ErrorTypes.FenceFailed;
 
-    private static long Required(ApiResponse answer, string header) =>
-        answer.Number(header) ?? throw answer.Malformed($"without the header {header}");
+    private static long Required(ApiResponse response, string header) =>
+        response.Number(header) ?? throw response.Malformed($"without the header {header}");
 
     private IAsyncEnumerable<WatchUpdate> WatchAsync(RequestTarget target, WatchOptions? options, CancellationToken cancellationToken) =>
         _runner.WatchAsync(target.Add("progress", Watcher.ProgressInterval).ToString(), options?.FromRevision, cancellationToken);

@@ -9,36 +9,36 @@ public sealed class RaftStoreClientOptions
     /// <summary>The client addresses of the nodes, <c>http://host:port</c> or <c>https://host:port</c>; at least one. Any node takes any request.</summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
-    /// <summary>For <c>https</c> endpoints: how to check their certificates, and which one to show them. Null trusts what the system trusts.</summary>
+    /// <summary>For <c>https</c> endpoints: how to check their certificates, and the client certificate. Null trusts what the system trusts.</summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
 
-    /// <summary>Who you are: the scheme <c>Bearer</c> with a token, or <c>Basic</c> with a name and password. Null for nobody, or for whom the certificate in
-    /// <see cref="Tls"/> names.</summary>
+    /// <summary>The credentials: the scheme <c>Bearer</c> with a token, or <c>Basic</c> with a name and password. Null to be
+    /// anonymous, or to authenticate with the certificate in <see cref="Tls"/>.</summary>
     public AuthenticationHeaderValue? Authorization { get; init; }
 
     /// <summary>
-    /// The id of the cluster to talk to, as <c>GET /v1/cluster</c> shows it. Null accepts the cluster that answers, if all answering endpoints
+    /// The id of the cluster to talk to, as <c>GET /v1/cluster</c> shows it. Null accepts the cluster that responds, if all responding endpoints
     /// belong to the same one.
     /// </summary>
     public string? ClusterId { get; init; }
 
     /// <summary>
     /// Whether some endpoints may be unused. If false, requests are refused while at least half of the endpoints are silent and are not members of the
-    /// cluster that answers: the caller may mean another cluster.
+    /// cluster that responds: the caller may mean another cluster.
     /// </summary>
     public bool EndpointsAreGuesses { get; init; }
 
-    /// <summary>A lock that must still be held when a key is written or a transaction is carried out, unless that call names another one.</summary>
+    /// <summary>A lock that must still be held when a key is written or a transaction is applied, unless that call names another one.</summary>
     public Fence? Fence { get; init; }
 
     /// <summary>
-    /// How long one call may take, retries and pauses included. The default of 10 s is twice the server's own request
+    /// How long one call may take, retries and backoff included. The default of 10 s is twice the server's own request
     /// timeout, so that a server that gives up can still report the outcome.
     /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long to wait for one node's answer to a read before asking the next node too; the first answer wins. Writes never do
+    /// How long to wait for one node's response to a read before asking the next node too; the first response wins. Writes never do
     /// this: they might be applied twice.
     /// </summary>
     public TimeSpan HedgingDelay { get; init; } = TimeSpan.FromSeconds(2);
@@ -47,7 +47,7 @@ public sealed class RaftStoreClientOptions
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The first pause after all endpoints have failed once. It doubles up to 16 times this value, with jitter. The default finds a new leader
+    /// The first backoff after all endpoints have failed once. It doubles up to 16 times this value, with jitter. The default finds a new leader
     /// soon after an election without flooding the nodes.
     /// </summary>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromMilliseconds(40);
@@ -58,7 +58,7 @@ public sealed class RaftStoreClientOptions
     public int UnreachableRounds { get; init; } = 4;
 
     /// <summary>
-    /// The largest accepted answer, in bytes. The default has room for the largest possible value (16 MiB) and for the largest page of a
+    /// The largest accepted response, in bytes. The default is enough for the largest possible value (16 MiB) and for the largest page of a
     /// listing (4 MiB before base64).
     /// </summary>
     public int MaxResponseBytes { get; init; } = 32 * 1024 * 1024;

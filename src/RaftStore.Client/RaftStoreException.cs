@@ -27,7 +27,7 @@ public sealed class RaftStoreException : Exception
     /// <summary>Whether the request may have changed the store.</summary>
     public Outcome Outcome { get; }
 
-    /// <summary>The HTTP status of the last answer; null when no node answered.</summary>
+    /// <summary>The HTTP status of the last response; null when no node responded.</summary>
     public int? Status { get; init; }
 
     /// <summary>Whether the caller is not logged in (401) or lacks a permission (403).</summary>
@@ -36,13 +36,13 @@ public sealed class RaftStoreException : Exception
     /// <summary>The stable problem type, such as <c>urn:raftstore:error:no-leader</c>; null if there is none.</summary>
     public string? Type { get; init; }
 
-    /// <summary>The server's explanation, or this client's when no node answered.</summary>
+    /// <summary>The server's explanation, or this client's when no node responded.</summary>
     public string? Detail { get; init; }
 
-    /// <summary>The leader's name in the last answer; null if unknown.</summary>
+    /// <summary>The leader's name in the last response; null if unknown.</summary>
     public string? Leader { get; init; }
 
-    /// <summary>The endpoint that gave the last answer or failed last.</summary>
+    /// <summary>The endpoint that gave the last response or failed last.</summary>
     public Uri? Endpoint { get; init; }
 
     /// <summary>How many times the request was tried, failed connections included.</summary>

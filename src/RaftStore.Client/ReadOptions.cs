@@ -2,37 +2,37 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
-/// <summary>How recent the answer to a read of one key must be.</summary>
+/// <summary>How recent the response to a read of one key must be.</summary>
 public sealed class ReadOptions
 {
-    /// <summary>Whether to confirm with the leader that the answer is current.</summary>
+    /// <summary>Whether to confirm with the leader that the response is current.</summary>
     public ReadConsistency Consistency { get; init; }
 
     /// <summary>The revision of the store to read at; null for the newest.</summary>
     public long? Revision { get; init; }
 
-    /// <summary>Waits until the answering node has this revision, such as the one of your last write; 0 does not wait.</summary>
+    /// <summary>Waits until the responding node has this revision, such as the one of your last write; 0 does not wait.</summary>
     public long MinRevision { get; init; }
 
     /// <summary>Skips nodes whose state may be older than this; null for no limit. For stale reads only.</summary>
     public TimeSpan? MaxStaleness { get; init; }
 }
 
-/// <summary>How recent the answer of a read must be.</summary>
+/// <summary>How recent the response to a read must be.</summary>
 public enum ReadConsistency
 {
     /// <summary>Sees every write that any node had acknowledged before the read began.</summary>
     Linearizable,
 
-    /// <summary>Returns what the answering node has, at once, even without a quorum. The answer includes its revision and staleness.</summary>
+    /// <summary>Returns what the responding node has, at once, even without a quorum. The response includes its revision and staleness.</summary>
     Stale,
 }
 
-/// <summary>The answer to a read of one key.</summary>
+/// <summary>The response to a read of one key.</summary>
 /// <param name="Item">The key's version; null if the key does not exist.</param>
 /// <param name="Revision">The store's revision at which this was read.</param>
-/// <param name="Node">The name of the answering node, if it gave one.</param>
-/// <param name="Staleness">The maximum age of a stale answer; null for a linearizable read, or if the node cannot tell.</param>
+/// <param name="Node">The name of the responding node, if it gave one.</param>
+/// <param name="Staleness">The maximum age of a stale response; null for a linearizable read, or if the node cannot tell.</param>
 public sealed record GetResult(KvItem? Item, long Revision, string? Node, TimeSpan? Staleness)
 {
     /// <summary>If the key does not exist: the revision that deleted it, if history still has that.</summary>

@@ -1,13 +1,13 @@
 namespace RaftStore.Client;
 
 /// <summary>
-/// Retries a call until it has an answer, as far as that is safe. Reads may always be retried. A write is retried only if the last
+/// Retries a call until it has a response, as far as that is safe. Reads may always be retried. A write is retried only if the last
 /// attempt certainly changed nothing: the node said so, or no byte was sent.
 /// </summary>
-/// <remarks>Safe for use by many threads.</remarks>
+/// <remarks>Thread-safe.</remarks>
 internal sealed class RequestRunner : IDisposable
 {
-    /// <summary>How far the pause between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
+    /// <summary>How far the backoff between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
     private const int MaxRetryDelayGrowth = 16;
 
     private readonly RaftStoreClientOptions _options;
@@ -25,30 +25,30 @@ internal sealed class RequestRunner : IDisposable
 
     public void Dispose() => _transport.Dispose();
 
-    /// <summary>Retries until a node gives a final answer: a success, or a refusal that a retry would not change.</summary>
-    /// <exception cref="RaftStoreException">There was no final answer in time, or the outcome of a write is unknown.</exception>
+    /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
+    /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
     /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled. A running write may have been applied.</exception>
     public async Task<ApiResponse> RunAsync(ApiRequest call, CancellationToken cancellationToken)
     {
-        using var total = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        total.CancelAfter(_options.Timeout + call.Wait);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(_options.Timeout + call.Wait);
         try
         {
-            if (await _cluster.PrepareAsync(call, total.Token) is { } outOfTime)
+            if (await _cluster.PrepareAsync(call, deadline.Token) is { } timedOut)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 var failure = new FailureLog();
-                failure.Add(_endpoints.All[0], outOfTime);
-                throw failure.OutOfTime(call);
+                failure.Add(_endpoints.All[0], timedOut);
+                throw failure.GiveUp(call);
             }
 
             EndpointSet endpoints = call.OnlyEndpoint is { } only ? new EndpointSet([only]) : _endpoints;
-            return await RunAsync(call, endpoints, total.Token, cancellationToken);
+            return await RunAsync(call, endpoints, deadline.Token, cancellationToken);
         }
         finally
         {
-            // Stops the reads that other nodes have not answered yet.
-            await total.CancelAsync();
+            // Stops the reads that are still running on other nodes.
+            await deadline.CancelAsync();
         }
     }
 
@@ -65,71 +65,71 @@ internal sealed class RequestRunner : IDisposable
         new Watcher(_options, _cluster, _endpoints, target).RunAsync(from, cancellationToken);
 
     /// <summary>Whether a retry is useless or unsafe.</summary>
-    internal static bool IsFinal(ApiRequest call, ApiResponse answer) => call.MustNotRepeat
-        ? !((answer.Status is 429 or 503 || answer.IsOfAnotherCluster) && answer.Problem.Outcome == "not-applied")
-        : !(answer.Status is 429 or (>= 500 and not 507) || answer.IsOfAnotherCluster);
+    internal static bool IsFinal(ApiRequest call, ApiResponse response) => call.MustNotRepeat
+        ? !((response.Status is 429 or 503 || response.IsOfAnotherCluster) && response.Problem.Outcome == "not-applied")
+        : !(response.Status is 429 or (>= 500 and not 507) || response.IsOfAnotherCluster);
 
-    private async Task<ApiResponse> RunAsync(ApiRequest call, EndpointSet endpoints, CancellationToken total, CancellationToken user)
+    private async Task<ApiResponse> RunAsync(ApiRequest call, EndpointSet endpoints, CancellationToken deadline, CancellationToken caller)
     {
         long startedAt = Environment.TickCount64;
         var rounds = new RoundRobin(endpoints.All.Length, endpoints.First(call.PrefersLeader));
-        var race = new HedgedRequest();
+        var hedged = new HedgedRequest();
         var failure = new FailureLog();
-        var pauses = new Backoff(_options.RetryDelay, MaxRetryDelayGrowth);
+        var backoff = new Backoff(_options.RetryDelay, MaxRetryDelayGrowth);
         int unreachableRounds = 0;
         int hinted = -1;
 
         while (true)
         {
-            bool isPause = rounds.IsOver;
+            bool isBackoff = rounds.IsOver;
             TimeSpan left = _options.Timeout + call.Wait - TimeSpan.FromMilliseconds(Environment.TickCount64 - startedAt);
             if (call.MustNotRepeat && !IsTimeFor(failure.SlowestRefusal, left))
             {
-                throw failure.OutOfTime(call);
+                throw failure.GiveUp(call);
             }
 
-            TimeSpan patience = call.MustNotRepeat ? Timeout.InfiniteTimeSpan : _options.HedgingDelay;
-            if (isPause)
+            TimeSpan timeout = call.MustNotRepeat ? Timeout.InfiniteTimeSpan : _options.HedgingDelay;
+            if (isBackoff)
             {
-                unreachableRounds = race.IsEmpty && failure.NobodyReachedThisRound ? unreachableRounds + 1 : 0;
-                patience = failure.RetryAfterThisRound ?? pauses.Next();
-                if (unreachableRounds >= _options.UnreachableRounds || (patience >= left && race.IsEmpty))
+                unreachableRounds = hedged.IsEmpty && failure.AllUnreachableThisRound ? unreachableRounds + 1 : 0;
+                timeout = failure.RetryAfterThisRound ?? backoff.Next();
+                if (unreachableRounds >= _options.UnreachableRounds || (timeout >= left && hedged.IsEmpty))
                 {
-                    throw failure.OutOfTime(call);
+                    throw failure.GiveUp(call);
                 }
             }
             else
             {
                 int next = rounds.Take(hinted);
-                if (call.Wait == TimeSpan.Zero || !race.Includes(next))
+                if (call.Wait == TimeSpan.Zero || !hedged.Includes(next))
                 {
-                    race.Enter(next, _cluster.SendAsync(endpoints.All[next], call, total));
+                    hedged.Add(next, _cluster.SendAsync(endpoints.All[next], call, deadline));
                 }
             }
 
-            if (await race.FirstAsync(patience, user) is { } ended)
+            if (await hedged.FirstAsync(timeout, caller) is { } ended)
             {
-                user.ThrowIfCancellationRequested();
-                if (Judge(call, endpoints, ended.Endpoint, ended.Attempt, failure, out hinted) is { } answer)
+                caller.ThrowIfCancellationRequested();
+                if (Evaluate(call, endpoints, ended.Endpoint, ended.Attempt, failure, out hinted) is { } response)
                 {
-                    return answer;
+                    return response;
                 }
             }
-            else if (isPause)
+            else if (isBackoff)
             {
                 rounds.Restart();
                 failure.BeginRound();
             }
 
-            if (total.IsCancellationRequested)
+            if (deadline.IsCancellationRequested)
             {
-                while (!race.IsEmpty && await race.FirstAsync(Timeout.InfiniteTimeSpan, user) is { } late)
+                while (!hedged.IsEmpty && await hedged.FirstAsync(Timeout.InfiniteTimeSpan, caller) is { } late)
                 {
                     failure.Add(endpoints.All[late.Endpoint], late.Attempt);
                 }
 
-                user.ThrowIfCancellationRequested();
-                throw failure.OutOfTime(call);
+                caller.ThrowIfCancellationRequested();
+                throw failure.GiveUp(call);
             }
         }
     }
@@ -141,22 +141,22 @@ internal sealed class RequestRunner : IDisposable
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (_options.Timeout / 8);
 
-    /// <summary>Evaluates an attempt. Returns a final answer; else null, and in <paramref name="hinted"/> which endpoint to ask next.</summary>
-    /// <exception cref="RaftStoreException">A node may have received a write but did not answer.</exception>
-    private static ApiResponse? Judge(ApiRequest call, EndpointSet endpoints, int endpoint, Attempt attempt, FailureLog failure, out int hinted)
+    /// <summary>Evaluates an attempt. Returns a final response; else null, and in <paramref name="hinted"/> which endpoint to ask next.</summary>
+    /// <exception cref="RaftStoreException">A node may have received a write but did not respond.</exception>
+    private static ApiResponse? Evaluate(ApiRequest call, EndpointSet endpoints, int endpoint, Attempt attempt, FailureLog failure, out int hinted)
     {
         hinted = -1;
-        if (attempt.Response is { IsOfAnotherCluster: false } answer)
+        if (attempt.Response is { IsOfAnotherCluster: false } response)
         {
-            string? leader = answer.Header("RaftStore-Leader");
-            endpoints.Learn(endpoint, answer.Header("RaftStore-Node"), leader, answer.Number("RaftStore-Term"));
+            string? leader = response.Header("RaftStore-Leader");
+            endpoints.Learn(endpoint, response.Header("RaftStore-Node"), leader, response.Number("RaftStore-Term"));
             hinted = endpoints.Find(leader);
             // A full disk refuses a write before anybody looks whether an earlier attempt was applied.
-            if (IsFinal(call, answer) && !(answer.Status == 507 && failure.MayHaveBeenReceived))
+            if (IsFinal(call, response) && !(response.Status == 507 && failure.MayHaveBeenReceived))
             {
-                answer.Attempts = failure.Attempts + 1;
+                response.Attempts = failure.Attempts + 1;
                 endpoints.Succeeded(endpoint);
-                return answer;
+                return response;
             }
         }
         else

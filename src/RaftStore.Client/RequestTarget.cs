@@ -60,7 +60,7 @@ internal sealed class RequestTarget
         return Add(name + suffix, value);
     }
 
-    /// <summary>Adds what a put wants besides its condition.</summary>
+    /// <summary>Adds the options of a put, except those that are headers.</summary>
     public RequestTarget Add(PutOptions options)
     {
         AddFlag("prev", options.WithPrevious);

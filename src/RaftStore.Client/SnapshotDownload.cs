@@ -7,20 +7,20 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPi
 
     /// <summary>Writes the snapshot to a stream.</summary>
     /// <exception cref="RaftStoreException">No node sent a snapshot in time, or one stopped halfway; then the stream holds a part of it.</exception>
-    public async Task<SnapshotResult> RunAsync(Stream stream, IProgress<long>? progress, CancellationToken user)
+    public async Task<SnapshotResult> RunAsync(Stream stream, IProgress<long>? progress, CancellationToken caller)
     {
-        using HttpResponseMessage response = await new StreamOpener(options, cluster, endpoints).BeginAsync(target, user);
-        Uri endpoint = new(response.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority));
-        ApiResponse head = ApiResponse.HeadOf(response, endpoint);
+        using HttpResponseMessage message = await new StreamOpener(options, cluster, endpoints).BeginAsync(target, caller);
+        Uri endpoint = new(message.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority));
+        ApiResponse head = ApiResponse.HeadOf(message, endpoint);
         long revision = head.Number("RaftStore-Revision") ?? throw head.Malformed("without the header RaftStore-Revision");
-        using var silence = CancellationTokenSource.CreateLinkedTokenSource(user);
-        silence.CancelAfter(options.Timeout);
-        await using Stream content = await response.Content.ReadAsStreamAsync(silence.Token);
+        using var idleTimeout = CancellationTokenSource.CreateLinkedTokenSource(caller);
+        idleTimeout.CancelAfter(options.Timeout);
+        await using Stream content = await message.Content.ReadAsStreamAsync(idleTimeout.Token);
         byte[] buffer = new byte[BufferBytes];
         long lengthBytes = 0;
         for (int count; (count = await ReadAsync(content, buffer)) > 0;)
         {
-            await stream.WriteAsync(buffer.AsMemory(0, count), user);
+            await stream.WriteAsync(buffer.AsMemory(0, count), caller);
             lengthBytes += count;
             progress?.Report(lengthBytes);
         }
@@ -32,10 +32,10 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPi
         {
             try
             {
-                silence.CancelAfter(options.Timeout);
-                return await source.ReadAsync(target, silence.Token);
+                idleTimeout.CancelAfter(options.Timeout);
+                return await source.ReadAsync(target, idleTimeout.Token);
             }
-            catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !user.IsCancellationRequested))
+            catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !caller.IsCancellationRequested))
             {
                 string what = e is OperationCanceledException ? $"sent nothing for {options.Timeout.TotalSeconds:0.#} s" : "closed the connection";
                 throw new RaftStoreException(Outcome.NotApplied, $"{endpoint.Authority} {what} after {lengthBytes} bytes of the snapshot",

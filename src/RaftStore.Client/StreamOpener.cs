@@ -1,9 +1,9 @@
 namespace RaftStore.Client;
 
-/// <summary>Finds a node to send an answer that is too long to keep in memory.</summary>
+/// <summary>Opens a streamed response (a list, a watch or a snapshot) on the first node that sends it.</summary>
 internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints)
 {
-    /// <summary>How far the pause between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
+    /// <summary>How far the backoff between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
     private const int MaxRetryDelayGrowth = 16;
 
     private readonly FailureLog _failure = new();
@@ -12,13 +12,13 @@ internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cl
     public string? Accept { get; init; }
 
     /// <summary>Asks each endpoint in turn until one sends.</summary>
-    /// <returns>An answer with status 200 whose body is still to be read.</returns>
-    /// <exception cref="RaftStoreException">A node refused for good, or none sent in time.</exception>
-    public async Task<HttpResponseMessage> BeginAsync(string target, CancellationToken user)
+    /// <returns>A response with status 200 whose body is still to be read.</returns>
+    /// <exception cref="RaftStoreException">A node returned an error that a retry would not change, or none responded in time.</exception>
+    public async Task<HttpResponseMessage> BeginAsync(string target, CancellationToken caller)
     {
-        using var total = CancellationTokenSource.CreateLinkedTokenSource(user);
-        total.CancelAfter(options.Timeout);
-        var pauses = new Backoff(options.RetryDelay, MaxRetryDelayGrowth);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(caller);
+        deadline.CancelAfter(options.Timeout);
+        var backoff = new Backoff(options.RetryDelay, MaxRetryDelayGrowth);
         for (int unreachableRounds = 0; unreachableRounds < options.UnreachableRounds;)
         {
             _failure.BeginRound();
@@ -26,47 +26,47 @@ internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cl
             for (int i = 0; i < endpoints.All.Length; i++)
             {
                 int next = (first + i) % endpoints.All.Length;
-                if (await AskAsync(next, target, total.Token) is { } begun)
+                if (await RequestAsync(next, target, deadline.Token) is { } begun)
                 {
                     endpoints.Succeeded(next);
                     return begun;
                 }
 
-                user.ThrowIfCancellationRequested();
-                if (total.IsCancellationRequested)
+                caller.ThrowIfCancellationRequested();
+                if (deadline.IsCancellationRequested)
                 {
-                    throw _failure.OutOfTime();
+                    throw _failure.GiveUp();
                 }
             }
 
-            unreachableRounds = _failure.NobodyReachedThisRound ? unreachableRounds + 1 : 0;
-            await Task.Delay(pauses.Next(), user);
+            unreachableRounds = _failure.AllUnreachableThisRound ? unreachableRounds + 1 : 0;
+            await Task.Delay(backoff.Next(), caller);
         }
 
-        throw _failure.OutOfTime();
+        throw _failure.GiveUp();
     }
 
-    /// <returns>The answer of a node that sends; null to try another one.</returns>
-    private async Task<HttpResponseMessage?> AskAsync(int index, string target, CancellationToken total)
+    /// <returns>The opened response; null to try another node.</returns>
+    private async Task<HttpResponseMessage?> RequestAsync(int index, string target, CancellationToken deadline)
     {
         Uri endpoint = endpoints.All[index];
         var call = new ApiRequest { Method = HttpMethod.Get, Target = target, Accept = Accept };
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(total);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(deadline);
         if (endpoints.All.Length > 1)
         {
             // A node that hangs must not use up the time for the others.
-            patience.CancelAfter(options.HedgingDelay);
+            timeout.CancelAfter(options.HedgingDelay);
         }
 
-        (HttpResponseMessage? response, Attempt attempt) = await cluster.BeginAsync(endpoint, call, patience.Token);
-        if (response is not null)
+        (HttpResponseMessage? message, Attempt attempt) = await cluster.BeginAsync(endpoint, call, timeout.Token);
+        if (message is not null)
         {
-            return response;
+            return message;
         }
 
-        if (attempt.Response is { } answer && RequestRunner.IsFinal(call, answer))
+        if (attempt.Response is { } response && RequestRunner.IsFinal(call, response))
         {
-            throw answer.ToException();
+            throw response.ToException();
         }
 
         _failure.Add(endpoint, attempt);

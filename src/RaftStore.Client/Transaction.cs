@@ -2,7 +2,7 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 
-/// <summary>Comparisons and two lists of operations. The store carries out all of one list in one revision, or changes nothing.</summary>
+/// <summary>Comparisons and two lists of operations. The store runs all of one list in one revision, or changes nothing.</summary>
 /// <example>
 /// <code>
 /// await client.TransactAsync(new Transaction
@@ -15,13 +15,13 @@ namespace RaftStore.Client;
 /// </example>
 public sealed class Transaction
 {
-    /// <summary>What must hold for <see cref="Success"/>; without any, it is always carried out.</summary>
+    /// <summary>What must hold for <see cref="Success"/>; without any, it always runs.</summary>
     public IList<Comparison> Compare { get; } = [];
 
-    /// <summary>Carried out if all comparisons hold.</summary>
+    /// <summary>Runs if all comparisons hold.</summary>
     public IList<Operation> Success { get; } = [];
 
-    /// <summary>Carried out if a comparison does not hold.</summary>
+    /// <summary>Runs if a comparison does not hold.</summary>
     public IList<Operation> Failure { get; } = [];
 
     /// <inheritdoc cref="PutOptions.IdempotencyKey"/>

@@ -5,8 +5,8 @@ namespace RaftStore.Client;
 /// <summary>What a <see cref="Transaction"/> did.</summary>
 public sealed class TransactionResult
 {
-    /// <summary>True if all comparisons held, so that <see cref="Transaction.Success"/> was carried out; false if <see cref="Transaction.Failure"/>
-    /// was.</summary>
+    /// <summary>True if all comparisons held, so that <see cref="Transaction.Success"/> ran; false if <see cref="Transaction.Failure"/>
+    /// ran.</summary>
     public required bool Succeeded { get; init; }
 
     /// <summary>The store's revision after the transaction. If it changed nothing, it made no revision.</summary>
@@ -15,11 +15,11 @@ public sealed class TransactionResult
     /// <summary>What each operation of that list did, in the same order.</summary>
     public required IReadOnlyList<OperationResult> Operations { get; init; }
 
-    internal static TransactionResult Of(TransactionResponse answer) => new()
+    internal static TransactionResult Of(TransactionResponse response) => new()
     {
-        Succeeded = answer.Succeeded,
-        Revision = answer.Revision,
-        Operations = [.. answer.Responses.Select(OperationResult.Of)],
+        Succeeded = response.Succeeded,
+        Revision = response.Revision,
+        Operations = [.. response.Responses.Select(OperationResult.Of)],
     };
 }
 
@@ -41,12 +41,12 @@ public sealed class OperationResult
     /// <summary>After a nested transaction: its result.</summary>
     public TransactionResult? Nested { get; init; }
 
-    internal static OperationResult Of(OperationResponse answer) => new()
+    internal static OperationResult Of(OperationResponse response) => new()
     {
-        Version = answer.Put?.Version ?? 0,
-        Deleted = answer.Delete?.Deleted ?? 0,
-        Items = answer.Get?.Items ?? answer.Delete?.Prev ?? (answer.Put?.Prev is { } replaced ? [replaced] : []),
-        HasMore = answer.Get?.More ?? false,
-        Nested = answer.Txn is { } nested ? TransactionResult.Of(nested) : null,
+        Version = response.Put?.Version ?? 0,
+        Deleted = response.Delete?.Deleted ?? 0,
+        Items = response.Get?.Items ?? response.Delete?.Prev ?? (response.Put?.Prev is { } replaced ? [replaced] : []),
+        HasMore = response.Get?.More ?? false,
+        Nested = response.Txn is { } nested ? TransactionResult.Of(nested) : null,
     };
 }

@@ -14,30 +14,30 @@ internal sealed class Watcher(RaftStoreClientOptions options, ClusterPin cluster
     public const string ProgressInterval = "3s";
 
     /// <summary>If nothing arrives for this long, the connection counts as broken.</summary>
-    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns changes until the caller stops.</summary>
     /// <param name="from">The first revision to report; null to begin with the next change.</param>
-    /// <exception cref="RaftStoreException">No node answered in time at the beginning, or the changes that come next are compacted (status 410).</exception>
-    public async IAsyncEnumerable<WatchUpdate> RunAsync(long? from, [EnumeratorCancellation] CancellationToken user)
+    /// <exception cref="RaftStoreException">No node responded in time at the beginning, or the changes that come next are compacted (status 410).</exception>
+    public async IAsyncEnumerable<WatchUpdate> RunAsync(long? from, [EnumeratorCancellation] CancellationToken caller)
     {
         bool hasBegun = false;
         while (true)
         {
-            using HttpResponseMessage? response = await BeginAsync(from, hasBegun, user);
-            if (response is null)
+            using HttpResponseMessage? message = await BeginAsync(from, hasBegun, caller);
+            if (message is null)
             {
                 continue;
             }
 
-            using var silence = CancellationTokenSource.CreateLinkedTokenSource(user);
-            silence.CancelAfter(MaxSilence);
-            await using Stream body = await response.Content.ReadAsStreamAsync(silence.Token);
+            using var idleTimeout = CancellationTokenSource.CreateLinkedTokenSource(caller);
+            idleTimeout.CancelAfter(IdleTimeout);
+            await using Stream body = await message.Content.ReadAsStreamAsync(idleTimeout.Token);
             await using IAsyncEnumerator<SseItem<WatchMessage>> events =
-                SseParser.Create(body, static (_, data) => Parse(data)).EnumerateAsync(silence.Token).GetAsyncEnumerator(silence.Token);
-            while (await HasNextAsync(events, user))
+                SseParser.Create(body, static (_, data) => Parse(data)).EnumerateAsync(idleTimeout.Token).GetAsyncEnumerator(idleTimeout.Token);
+            while (await HasNextAsync(events, caller))
             {
-                silence.CancelAfter(MaxSilence);
+                idleTimeout.CancelAfter(IdleTimeout);
                 WatchMessage next = events.Current.Data;
                 if (next.Resume > 0)
                 {
@@ -52,7 +52,7 @@ internal sealed class Watcher(RaftStoreClientOptions options, ClusterPin cluster
             }
 
             endpoints.Failed(endpoints.First(prefersLeader: true));
-            await Task.Delay(options.RetryDelay, user);
+            await Task.Delay(options.RetryDelay, caller);
         }
     }
 
@@ -73,25 +73,25 @@ internal sealed class Watcher(RaftStoreClientOptions options, ClusterPin cluster
     }
 
     /// <returns>False if the connection broke or ended.</returns>
-    private static async ValueTask<bool> HasNextAsync(IAsyncEnumerator<SseItem<WatchMessage>> events, CancellationToken user)
+    private static async ValueTask<bool> HasNextAsync(IAsyncEnumerator<SseItem<WatchMessage>> events, CancellationToken caller)
     {
         try
         {
             return await events.MoveNextAsync();
         }
-        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !user.IsCancellationRequested))
+        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !caller.IsCancellationRequested))
         {
             return false;
         }
     }
 
-    /// <returns>Null if the watch had already begun and no node answers at the moment.</returns>
-    private async Task<HttpResponseMessage?> BeginAsync(long? from, bool hasBegun, CancellationToken user)
+    /// <returns>Null if the watch has already begun and no node responds at the moment.</returns>
+    private async Task<HttpResponseMessage?> BeginAsync(long? from, bool hasBegun, CancellationToken caller)
     {
         try
         {
             string whole = from is { } revision ? string.Create(CultureInfo.InvariantCulture, $"{target}&from_revision={revision}") : target;
-            return await new StreamOpener(options, cluster, endpoints).BeginAsync(whole, user);
+            return await new StreamOpener(options, cluster, endpoints).BeginAsync(whole, caller);
         }
         catch (RaftStoreException e) when (hasBegun && e.Status is null or >= 500)
         {

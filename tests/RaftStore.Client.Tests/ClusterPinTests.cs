@@ -64,7 +64,7 @@ public sealed class ClusterPinTests
 
     // A node that restarted while the others were down does not know where they serve clients.
     [Fact]
-    public async Task StaleGet_LoneSurvivorKnowsNoOtherAddress_IsAnswered()
+    public async Task StaleGet_LoneSurvivorKnowsNoOtherAddress_Succeeds()
     {
         ScriptedServer? node = null;
         using ScriptedServer survivor = node = new ScriptedServer(request => Answer(request, "aa", "", "", node!.Endpoint.ToString()));
@@ -114,7 +114,7 @@ public sealed class ClusterPinTests
 
     // Defect: while one node was paused and another slow, a node that had just restarted was mistaken for one of another cluster.
     [Fact]
-    public async Task Get_OnlySlowNodeKnowsAllAddresses_IsAnswered()
+    public async Task Get_OnlySlowNodeKnowsAllAddresses_Succeeds()
     {
         int asked = 0;
         ScriptedServer? first = null;
@@ -141,7 +141,7 @@ public sealed class ClusterPinTests
     }
 
     [Fact]
-    public async Task Put_DefaultEndpoints_GoesToTheOneThatAnswers()
+    public async Task Put_DefaultEndpoints_GoesToTheOneThatResponds()
     {
         using ScriptedServer server = Node("aa");
         using var client = new RaftStoreClient(new RaftStoreClientOptions
@@ -201,7 +201,7 @@ public sealed class ClusterPinTests
     [InlineData("settings")]
     [InlineData("members")]
     [InlineData("snapshot")]
-    public async Task Read_OnlyAnotherClusterAnswers_IsRefused(string what)
+    public async Task Read_OnlyAnotherClusterResponds_IsRefused(string what)
     {
         using ScriptedServer other = Node("bb");
         using RaftStoreClient client = New(ScriptedServer.RefusingEndpoint(), other.Endpoint);
@@ -221,7 +221,7 @@ public sealed class ClusterPinTests
     }
 
     [Fact]
-    public async Task Status_NodeOfAnotherCluster_IsAnswered()
+    public async Task Status_NodeOfAnotherCluster_Succeeds()
     {
         using ScriptedServer one = Node("aa");
         using ScriptedServer other = Node("bb");

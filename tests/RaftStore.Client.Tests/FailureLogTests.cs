@@ -11,6 +11,6 @@ public sealed class FailureLogTests
         FailureLog log = new();
         log.Add(new Uri("http://127.0.0.1"), new Attempt(new SocketException((int)SocketError.ConnectionRefused), mayHaveBeenSent: false, timedOut: false));
 
-        Assert.Equal("127.0.0.1:80 refused the connection", log.OutOfTime().Message);
+        Assert.Equal("127.0.0.1:80 refused the connection", log.GiveUp().Message);
     }
 }

@@ -8,7 +8,7 @@ public sealed class IdempotentWriteTests
     private static readonly PutOptions Options = new() { IdempotencyKey = "k1", Fence = new Fence("a b", 7) };
 
     [Fact]
-    public async Task Put_AnswerLost_IsSentAgainWithTheSameKey()
+    public async Task Put_ResponseLost_IsSentAgainWithTheSameKey()
     {
         using var server = new ScriptedServer((_, before) => before switch
         {
@@ -25,7 +25,7 @@ public sealed class IdempotentWriteTests
     }
 
     [Fact]
-    public async Task Put_NeverAnswered_IsUnknown()
+    public async Task Put_NoResponse_IsUnknown()
     {
         using var server = new ScriptedServer(_ => Reply.Close);
         using RaftStoreClient client = Clients.Hasty(TimeSpan.FromSeconds(2), server.Endpoint);
@@ -36,7 +36,7 @@ public sealed class IdempotentWriteTests
 
     // Defect: a full disk refuses before anybody looks whether the first attempt was applied, and that was reported as "not applied".
     [Fact]
-    public async Task Put_AnswerLostThenDiskFull_IsUnknown()
+    public async Task Put_ResponseLostThenDiskFull_IsUnknown()
     {
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Close : Reply.Problem(507, "disk-full", outcome: "not-applied"));
         using RaftStoreClient client = Clients.Hasty(TimeSpan.FromSeconds(2), server.Endpoint);

@@ -13,7 +13,7 @@ public sealed class ReadRetryTests
     [InlineData(502)]
     [InlineData(503)]
     [InlineData(504)]
-    public async Task Get_NodeCannotAnswer_NextIsAsked(int status)
+    public async Task Get_NodeCannotRespond_NextIsAsked(int status)
     {
         using var broken = new ScriptedServer(_ => Reply.Problem(status, "x", null));
         using var server = new ScriptedServer(_ => Reply.Value("hello", 3));
@@ -26,7 +26,7 @@ public sealed class ReadRetryTests
     }
 
     [Fact]
-    public async Task Get_AnswerCutAtAnyByte_NextIsAsked()
+    public async Task Get_ResponseCutAtAnyByte_NextIsAsked()
     {
         Reply whole = Reply.Value("hello", 3);
         using var server = new ScriptedServer(_ => whole);
@@ -60,7 +60,7 @@ public sealed class ReadRetryTests
     }
 
     [Fact]
-    public async Task Get_SlowNodeAnswersFirst_Wins()
+    public async Task Get_SlowNodeRespondsFirst_Wins()
     {
         var bothAsked = new TaskCompletionSource();
         using var slow = new ScriptedServer(_ =>
@@ -105,7 +105,7 @@ public sealed class ReadRetryTests
     });
 
     [Fact]
-    public async Task Get_NobodyAnswersInTime_IsNotApplied()
+    public async Task Get_NobodyRespondsInTime_IsNotApplied()
     {
         using var silent = new ScriptedServer(_ => Reply.Silence);
         using RaftStoreClient client = Clients.Hasty(TimeSpan.FromMilliseconds(500), silent.Endpoint);
@@ -165,7 +165,7 @@ public sealed class ReadRetryTests
     }
 
     [Fact]
-    public async Task Get_AnswerLargerThanTheLimit_IsRefused()
+    public async Task Get_ResponseLargerThanTheLimit_IsRefused()
     {
         using var server = new ScriptedServer(_ => Reply.Value(new string('x', 5000), 3));
         using var client = new RaftStoreClient(new RaftStoreClientOptions

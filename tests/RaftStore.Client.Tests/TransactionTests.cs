@@ -43,7 +43,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public async Task Transact_Answer_HasAResultForEachOperation()
+    public async Task Transact_Response_HasAResultForEachOperation()
     {
         const string Item = """{"key":"aw==","value":"b2xk","createRevision":2,"modRevision":5,"version":2}""";
         using var server = new ScriptedServer(_ => Reply.Json(200, """

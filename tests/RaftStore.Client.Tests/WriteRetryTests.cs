@@ -13,7 +13,7 @@ public sealed class WriteRetryTests
 
     [Theory]
     [MemberData(nameof(Writes))]
-    public async Task Write_ConnectionClosedWithoutAnswer_IsUnknownAndSentOnce(string write)
+    public async Task Write_ConnectionClosedWithoutResponse_IsUnknownAndSentOnce(string write)
     {
         using var server = new ScriptedServer(_ => Reply.Close);
         using var other = new ScriptedServer(_ => Reply.Json(200, Written));
@@ -30,7 +30,7 @@ public sealed class WriteRetryTests
 
     [Theory]
     [MemberData(nameof(Writes))]
-    public async Task Write_ReusedConnectionClosedWithoutAnswer_IsUnknownAndSentOnce(string write)
+    public async Task Write_ReusedConnectionClosedWithoutResponse_IsUnknownAndSentOnce(string write)
     {
         // When a reused connection ends like this, HTTP libraries resend a request without content by themselves.
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Value("v", 3) : Reply.Close);
@@ -45,7 +45,7 @@ public sealed class WriteRetryTests
     }
 
     [Fact]
-    public async Task Put_AnswerCutAtAnyByte_IsUnknownAndSentOnce()
+    public async Task Put_ResponseCutAtAnyByte_IsUnknownAndSentOnce()
     {
         Reply whole = Reply.Json(200, Written);
         for (int cut = 0; cut < whole.Bytes.Length; cut++)
@@ -63,7 +63,7 @@ public sealed class WriteRetryTests
 
     [Theory]
     [MemberData(nameof(Writes))]
-    public Task Write_NoAnswerInTime_IsUnknownAndSentOnce(string write) => Clients.WithEnoughTimeAsync(async timeout =>
+    public Task Write_NoResponseInTime_IsUnknownAndSentOnce(string write) => Clients.WithEnoughTimeAsync(async timeout =>
     {
         using var server = new ScriptedServer(_ => Reply.Silence);
         using var other = new ScriptedServer(_ => Reply.Json(200, Written));
