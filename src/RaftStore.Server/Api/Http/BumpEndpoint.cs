@@ -8,7 +8,6 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>POST /v1/revision/bump</c>: continues above another store's revisions, before that store's clients move here.</summary>
 internal sealed class BumpEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>Handles a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)

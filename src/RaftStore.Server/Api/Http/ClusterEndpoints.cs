@@ -21,7 +21,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
 {
     private readonly long _startedMs = Environment.TickCount64;
 
-    /// <summary>Answers <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.</summary>
+    /// <summary>Handles <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.</summary>
     public async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request)
     {
         if (new QueryReader(request.Target.Query) is var query && query.Next())
@@ -37,7 +37,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         });
     }
 
-    /// <summary>Answers <c>GET /v1/status</c>: the status of this node.</summary>
+    /// <summary>Handles <c>GET /v1/status</c>: the status of this node.</summary>
     public ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(Status(context, request));
 
     private Problem? Status(HttpContext context, ApiRequest request)
@@ -116,7 +116,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         PromotesItself: member.IsVoter ? null : member.Member.AutoPromote,
         Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString());
 
-    /// <summary>A member is healthy if it answered the leader within an election timeout.</summary>
+    /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>
         view.FromLeader && (member.Member.Id == view.Leader || (member.LastContactMs >= 0 && member.LastContactMs <= settings.MinElectionTimeoutMs));
 
@@ -186,7 +186,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         _ => throw new ArgumentOutOfRangeException(nameof(role), role, "Not a role."),
     };
 
-    /// <summary>The repair stage's name in the answers of status and repair.</summary>
+    /// <summary>The repair stage's name in the responses of status and repair.</summary>
     public static string StageName(RepairStage stage) => stage switch
     {
         RepairStage.None or RepairStage.Waiting => "waiting",

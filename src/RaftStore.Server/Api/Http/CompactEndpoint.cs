@@ -9,7 +9,6 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>POST /v1/compact</c>: drops the history before a revision.</summary>
 internal sealed class CompactEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)

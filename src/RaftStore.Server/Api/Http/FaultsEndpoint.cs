@@ -10,7 +10,6 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/faults</c>: shows, changes and clears the faults injected on this node.</summary>
 internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (host.Faults is not { } faults)

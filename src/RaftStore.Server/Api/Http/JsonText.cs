@@ -22,7 +22,7 @@ internal static class JsonText
     /// size.</summary>
     private const int BlockBytes = 4000;
 
-    /// <summary>Escapes only what JSON requires: the answer is never embedded in HTML.</summary>
+    /// <summary>Escapes only what JSON requires: the response is never embedded in HTML.</summary>
     private static readonly JavaScriptEncoder Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping;
 
     /// <summary>Writes a number.</summary>

@@ -26,8 +26,7 @@ internal sealed class KvEndpoints
         _pool = new DefaultObjectPool<KvRequest>(new PoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
     }
 
-    /// <summary>Answers a request.</summary>
-    /// <returns>The error to answer with, or null if the answer is written.</returns>
+    /// <summary>Returns the error to respond with, or null after a response.</summary>
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest received)
     {
         string method = context.Request.Method;
@@ -47,7 +46,7 @@ internal sealed class KvEndpoints
             return ValueTask.FromResult<Problem?>(malformed);
         }
 
-        // Each of these disposes of the request when it has written the answer.
+        // Each of these disposes of the request after it has responded.
         if (isPut)
         {
             return _writes.PutAsync(context, request);
@@ -87,9 +86,9 @@ internal sealed class KvEndpoints
                 "A DELETE of a range needs a 'prefix', 'start' or 'end' that is not empty. To delete every key, use start=%00.");
     }
 
-    private sealed class PoolPolicy(BodyReader bodies, Action<KvRequest> giveBack) : PooledObjectPolicy<KvRequest>
+    private sealed class PoolPolicy(BodyReader bodies, Action<KvRequest> returnToPool) : PooledObjectPolicy<KvRequest>
     {
-        public override KvRequest Create() => new(bodies.NewBuffer(), giveBack);
+        public override KvRequest Create() => new(bodies.NewBuffer(), returnToPool);
 
         public override bool Return(KvRequest obj) => true;
     }

@@ -18,10 +18,10 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
     /// <summary>The most bytes of keys and values on one page.</summary>
     private const long MaxPageBytes = 4L << 20;
 
-    /// <summary>Answers <c>GET</c> and <c>HEAD</c> for a range.</summary>
+    /// <summary>Handles <c>GET</c> and <c>HEAD</c> for a range.</summary>
     public async ValueTask<Problem?> ListAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest ended = request;
+        using KvRequest pooled = request;
         IHeaderDictionary headers = context.Request.Headers;
         if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
         {
@@ -40,26 +40,26 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
             }
         }
 
-        ReadConstraints terms = request.Terms;
+        ReadConstraints constraints = request.Constraints;
         if (request.Cursor is not null)
         {
-            if (request.Revision is { } asked && asked != cursor.Revision)
+            if (request.Revision is { } requested && requested != cursor.Revision)
             {
                 return new Problem(ProblemType.InvalidCursor,
-                    $"The cursor belongs to revision {cursor.Revision}, but the request asks for {asked}. Leave 'revision' out, or keep it as it was.");
+                    $"The cursor belongs to revision {cursor.Revision}, but the request asks for {requested}. Leave 'revision' out, or keep it as it was.");
             }
 
-            terms = terms with { Revision = cursor.Revision, Continues = true };
+            constraints = constraints with { Revision = cursor.Revision, Continues = true };
         }
 
-        using ReadOutcome read = await store.ReadAsync(request.Call, terms with { ReadsKeys = true });
-        if (KvReads.TellAge(context.Response, read) is { } refused)
+        using ReadOutcome read = await store.ReadAsync(request.Call, constraints with { ReadsKeys = true });
+        if (KvReads.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
         }
 
         range = request.Cursor is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, request.Reverse);
-        long revision = terms.Revision ?? read.View!.Revision;
+        long revision = constraints.Revision ?? read.View!.Revision;
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {

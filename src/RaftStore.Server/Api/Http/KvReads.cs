@@ -20,11 +20,11 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
 
     private const string StalenessHeader = "RaftStore-Staleness-Ms";
 
-    /// <summary>Answers <c>GET</c> and <c>HEAD</c> for a key.</summary>
+    /// <summary>Handles <c>GET</c> and <c>HEAD</c> for a key.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> GetAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest ended = request;
+        using KvRequest pooled = request;
         IHeaderDictionary headers = context.Request.Headers;
         if (EntityTags.TryParse("If-Match", headers.IfMatch, out EntityTag match) is { } badMatch)
         {
@@ -36,8 +36,8 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
             return badNoneMatch;
         }
 
-        using ReadOutcome read = await store.ReadAsync(request.Call, request.Terms with { ReadsKeys = true }, ResumeOn.EventLoop);
-        if (TellAge(context.Response, read) is { } refused)
+        using ReadOutcome read = await store.ReadAsync(request.Call, request.Constraints with { ReadsKeys = true }, ResumeOn.EventLoop);
+        if (SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
         }
@@ -50,11 +50,11 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
 
         if (valueBytes > SliceBytes)
         {
-            // Copying and sending takes too long for a thread that serves other sockets or runs the pump.
+            // Copying and sending takes too long for a thread that serves other sockets or runs the event loop.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            if ((SlowClientLimiter.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } crowded)
+            if ((SlowClientLimiter.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } overloaded)
             {
-                return crowded;
+                return overloaded;
             }
 
             read.Reader!.TryGet(request.Key, request.Revision ?? view.Revision, out item);
@@ -74,9 +74,9 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
         return null;
     }
 
-    /// <summary>Sets the header that says how old a stale read may be.</summary>
+    /// <summary>Sets the staleness header of a stale read.</summary>
     /// <returns>Why the read is refused, or null.</returns>
-    public static Problem? TellAge(HttpResponse response, in ReadOutcome read)
+    public static Problem? SetStaleness(HttpResponse response, in ReadOutcome read)
     {
         if (read.StalenessMs >= 0)
         {
@@ -88,7 +88,7 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
     }
 
     /// <summary>Looks up the key. A long value is left out.</summary>
-    /// <returns>The error to answer with, or null if <paramref name="item"/> is the answer.</returns>
+    /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
     private static Problem? Find(KvRequest request, KvReader reader, EntityTag match, out KvItem item, out int valueBytes)
     {
         KvView view = reader.View;
@@ -148,7 +148,7 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
             return;
         }
 
-        // If the answer is not chunked, the server does not send what is written after the last flush: flush everything.
+        // If the response is not chunked, the server does not send what is written after the last flush: flush everything.
         for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty;)
         {
             int length = Math.Min(rest.Length, SliceBytes);

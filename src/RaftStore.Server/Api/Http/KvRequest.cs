@@ -6,23 +6,23 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>A parsed key-value request. It comes from a pool. The code that writes the answer disposes of it, which returns it there; keep nothing from it
+/// <summary>A parsed key-value request. It comes from a pool. The code that writes the response disposes of it, which returns it there; keep nothing from it
 /// after that.</summary>
-internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = null) : IDisposable
+internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool = null) : IDisposable
 {
     /// <summary>The longest page of a list, and its default.</summary>
     public const int MaxLimit = 1000;
 
-    /// <summary>Room for most keys. Thousands of requests may be waiting for their bodies, and each holds this much.</summary>
+    /// <summary>Enough for most keys. Thousands of requests may be waiting for their bodies, and each holds this much.</summary>
     private const int ShortKeyBytes = 256;
 
     private byte[] _key = new byte[ShortKeyBytes];
     private int _keyLength;
 
-    /// <summary>The request as it came from its route.</summary>
+    /// <summary>The request as the middleware passed it on.</summary>
     public ApiRequest Received { get; set; } = null!;
 
-    /// <summary>Who sent the request.</summary>
+    /// <summary>The caller and the permission that the request needs.</summary>
     public ServiceCall Call => Received.Call;
 
     /// <summary>The parameters in the query.</summary>
@@ -89,9 +89,9 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = n
     public long? ProgressMs { get; set; }
 
     /// <summary>How recent a read must be, and of which revision.</summary>
-    public ReadConstraints Terms => new(Stale, MinRevision, MaxStalenessMs, Revision);
+    public ReadConstraints Constraints => new(Stale, MinRevision, MaxStalenessMs, Revision);
 
-    /// <summary>The value of a put, with room for the rest of the command in front.</summary>
+    /// <summary>The value of a put, with space for the rest of the command in front.</summary>
     public BodyBuffer Value => body;
 
     /// <summary>The range, for a request without a key.</summary>
@@ -117,7 +117,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? giveBack = n
     public void Dispose()
     {
         Reset();
-        giveBack?.Invoke(this);
+        returnToPool?.Invoke(this);
     }
 
     /// <summary>Clears everything for the next request.</summary>

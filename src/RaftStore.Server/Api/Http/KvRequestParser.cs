@@ -44,7 +44,7 @@ internal static class KvRequestParser
             }
         }
 
-        return into.Given == KvParameters.None ? null : CheckTogether(into);
+        return into.Given == KvParameters.None ? null : CheckCombination(into);
     }
 
     /// <summary>Refuses parameters that do not apply to this kind of request.</summary>
@@ -66,10 +66,10 @@ internal static class KvRequestParser
             return new Problem(ProblemType.InvalidKey, "A key with a zero byte cannot be in the path. Use ?key64= with the key in base64url.");
         }
 
-        return TakeKey(decoding, length, "The key in the path", into);
+        return SetKey(decoding, length, "The key in the path", into);
     }
 
-    private static Problem? TakeKey(KeyDecoding decoding, int length, string what, KvRequest into)
+    private static Problem? SetKey(KeyDecoding decoding, int length, string what, KvRequest into)
     {
         if (decoding == KeyDecoding.Done && length > 0)
         {
@@ -91,7 +91,7 @@ internal static class KvRequestParser
             }
 
             KeyDecoding keyDecoding = Decode(value, isBase64, into.KeyBuffer(value.Length), out int keyLength);
-            return TakeKey(keyDecoding, keyLength, $"'{name}'", into);
+            return SetKey(keyDecoding, keyLength, $"'{name}'", into);
         }
 
         byte[] buffer = new byte[Math.Min(value.Length, HardLimits.MaxKeyBytes)];
@@ -161,11 +161,11 @@ internal static class KvRequestParser
                 into.Lease = PutLease.Of(long.TryParse(query.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long lease) ? lease : 0);
                 return lease != 0 ? null : Invalid("'lease' must be the id of a lease, a whole number other than 0.");
             default:
-                return ParseSwitch(parameter, query, into);
+                return ParseFlag(parameter, query, into);
         }
     }
 
-    private static Problem? ParseSwitch(KvParameters parameter, QueryReader query, KvRequest into)
+    private static Problem? ParseFlag(KvParameters parameter, QueryReader query, KvRequest into)
     {
         if (query.HasValue && query.Value is not ("true" or "false"))
         {
@@ -192,7 +192,7 @@ internal static class KvRequestParser
         }
     }
 
-    private static Problem? CheckTogether(KvRequest request)
+    private static Problem? CheckCombination(KvRequest request)
     {
         if (request.HasKey && (request.Given & KvParameters.Bounds) != 0)
         {

@@ -18,11 +18,11 @@ internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders
     /// <summary>Enough for a response with two numbers of 20 characters.</summary>
     private const int MaxShortBytes = 64;
 
-    /// <summary>Answers <c>PUT</c> for a key.</summary>
+    /// <summary>Handles <c>PUT</c> for a key.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> PutAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest ended = request;
+        using KvRequest pooled = request;
         if (EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) is { } badCondition)
         {
             return badCondition;
@@ -34,43 +34,43 @@ internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders
         }
 
         ChangeOutcome outcome = await store.WriteAsync(
-            request.Call, new PutInPlace(request.Value.WithPrefix, request.Key, condition, request.WantsPrevious, request.Lease), PlaceFor(request));
+            request.Call, new PutInPlace(request.Value.WithPrefix, request.Key, condition, request.WantsPrevious, request.Lease), ResumeFor(request));
         if (outcome.Problem is { } refused)
         {
             return refused;
         }
 
         common.Apply(context.Response, outcome.Result.Revision);
-        await WriteAnswerAsync(context.Response, outcome.Result, request, isPut: true);
+        await WriteResponseAsync(context.Response, outcome.Result, request, isPut: true);
         return null;
     }
 
-    /// <summary>Answers <c>DELETE</c> for a key.</summary>
+    /// <summary>Handles <c>DELETE</c> for a key.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> DeleteAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest ended = request;
+        using KvRequest pooled = request;
         if (EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) is { } badCondition)
         {
             return badCondition;
         }
 
         ChangeOutcome outcome = await store.WriteAsync(
-            request.Call, new DeleteCommand(request.Key, condition, request.WantsPrevious), PlaceFor(request));
+            request.Call, new DeleteCommand(request.Key, condition, request.WantsPrevious), ResumeFor(request));
         if (outcome.Problem is { } refused)
         {
             return refused;
         }
 
         common.Apply(context.Response, outcome.Result.Revision);
-        await WriteAnswerAsync(context.Response, outcome.Result, request, isPut: false);
+        await WriteResponseAsync(context.Response, outcome.Result, request, isPut: false);
         return null;
     }
 
-    /// <summary>Answers <c>DELETE</c> for a range.</summary>
+    /// <summary>Handles <c>DELETE</c> for a range.</summary>
     public async ValueTask<Problem?> DeleteRangeAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest ended = request;
+        using KvRequest pooled = request;
         IHeaderDictionary headers = context.Request.Headers;
         if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
         {
@@ -84,12 +84,12 @@ internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders
         }
 
         common.Apply(context.Response, outcome.Result.Revision);
-        await WriteAnswerAsync(context.Response, outcome.Result, request, isPut: false);
+        await WriteResponseAsync(context.Response, outcome.Result, request, isPut: false);
         return null;
     }
 
-    /// <summary>An answer with the previous value may be long, so it is written on the thread pool.</summary>
-    private static ResumeOn PlaceFor(KvRequest request) => request.WantsPrevious ? ResumeOn.ThreadPool : ResumeOn.EventLoop;
+    /// <summary>A response with the previous value may be long, so it is written on the thread pool.</summary>
+    private static ResumeOn ResumeFor(KvRequest request) => request.WantsPrevious ? ResumeOn.ThreadPool : ResumeOn.EventLoop;
 
     private ValueTask<Problem?> ReadValueAsync(HttpContext context, KvRequest request)
         => context.Request.Headers.ContentEncoding is { Count: > 0 } coding && !string.Equals(coding.ToString(), "identity", StringComparison.OrdinalIgnoreCase)
@@ -98,7 +98,7 @@ internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders
             : bodies.ReadAsync(context, request.Received.Route, request.Value, prefixBytes: PutCommand.PrefixBytes(request.Key.Length, request.Lease));
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private static async ValueTask WriteAnswerAsync(HttpResponse response, KvResult result, KvRequest request, bool isPut)
+    private static async ValueTask WriteResponseAsync(HttpResponse response, KvResult result, KvRequest request, bool isPut)
     {
         response.ContentType = MediaTypes.Json;
         if (!request.WantsPrevious)

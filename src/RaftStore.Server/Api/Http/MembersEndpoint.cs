@@ -41,7 +41,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             ?? Respond(context, await members.MoveAsync(request.Call, id, peer, body.Client, force));
     }
 
-    /// <summary>Gives a learner a vote.</summary>
+    /// <summary>Promotes a learner to a voter.</summary>
     public async ValueTask<Problem?> PromoteAsync(HttpContext context, ApiRequest request)
     {
         NodeId id = NodeId.None;
@@ -49,10 +49,10 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             ?? Respond(context, await members.PromoteAsync(request.Call, id));
     }
 
-    /// <summary>Repairs a member. Answers 200 once it serves again, or 202 with the progress; the repair then continues in the background.</summary>
+    /// <summary>Repairs a member. Returns 200 once it serves again, or 202 with the progress; the repair then continues in the background.</summary>
     public async ValueTask<Problem?> RepairAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, "trust", out bool trusts) is { } malformed)
+        if (QueryReader.ParseFlag(request.Target, "trust", out bool trustsState) is { } malformed)
         {
             return malformed;
         }
@@ -62,7 +62,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return unknown;
         }
 
-        MemberOutcome outcome = await members.RepairAsync(request.Call, id, trusts);
+        MemberOutcome outcome = await members.RepairAsync(request.Call, id, trustsState);
         if (outcome.Problem is not null)
         {
             return outcome.Problem;
@@ -76,7 +76,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             id.ToString(), outcome.Members.Find(id)?.Name));
     }
 
-    /// <summary>Answers <c>POST /v1/cluster/transfer</c>.</summary>
+    /// <summary>Handles <c>POST /v1/cluster/transfer</c>.</summary>
     public async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)

@@ -9,7 +9,6 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/cluster/settings</c>: shows the cluster's settings, and changes several of them at once.</summary>
 internal sealed class SettingsEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (!HttpMethods.IsPatch(context.Request.Method))

@@ -17,11 +17,11 @@ namespace RaftStore.Server.Api.Http;
 /// this node's disk.</summary>
 internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, CommonHeaders common)
 {
-    /// <summary>Slower readers are cut off, because the store keeps everything in the snapshot until it is sent. At this rate a gibibyte takes four and a
+    /// <summary>Slower readers are disconnected, because the store keeps everything in the snapshot until it is sent. At this rate a gibibyte takes four and a
     /// half hours.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 64 << 10, gracePeriod: TimeSpan.FromSeconds(10));
 
-    /// <summary>Answers <c>GET</c> and <c>HEAD</c>.</summary>
+    /// <summary>Handles <c>GET</c> and <c>HEAD</c>.</summary>
     public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
         => TryParse(request.Target, out bool isStale) ?? await backups.SendAsync(request.Call, isStale, captured => SendAsync(context, captured));
 
@@ -72,7 +72,7 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
         PipeWriter writer = response.BodyWriter;
         using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => writer.Write(bytes));
 
-        // The final chunk is missing, so a client can tell that the answer was cut off.
+        // The final chunk is missing, so a client can tell that the response was cut off.
         using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, host.Stopping, captured.Dropped);
         foreach (long _ in captured.Reader.WriteSnapshotInSteps(encoder))
         {

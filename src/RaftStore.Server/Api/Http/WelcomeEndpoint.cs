@@ -23,7 +23,6 @@ internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings setti
 
         """);
 
-    /// <summary>Answers with the text.</summary>
     public ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);

@@ -9,14 +9,14 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
-/// <summary><c>/v1/auth</c>: users, roles and tokens, and whether rights are checked.</summary>
+/// <summary><c>/v1/auth</c>: users, roles and tokens, and whether authentication is enabled.</summary>
 internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonHeaders common)
 {
     private static Problem NoUser(string name) => new(ProblemType.UserNotFound, $"There is no user '{name}'.");
 
     private static Problem NoRole(string name) => new(ProblemType.RoleNotFound, $"There is no role '{name}'.");
 
-    /// <summary>A new name must be plain. One that was made through etcd's API may be any.</summary>
+    /// <summary>Reads the name in the path. A new name must be plain; an existing one may be any, because etcd's API allows that.</summary>
     private Problem? NameIn(ApiRequest request, out string name)
     {
         ReadOnlySpan<char> path = request.Target.Path;

@@ -21,15 +21,15 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 {
     private const string Prefix = "/v1/leases/";
 
-    /// <summary>Answers a request for <c>/v1/leases</c>.</summary>
+    /// <summary>Handles a request for <c>/v1/leases</c>.</summary>
     public ValueTask<Problem?> HandleAllAsync(HttpContext context, ApiRequest request)
         => HttpMethods.IsPost(context.Request.Method) ? GrantAsync(context, request) : ListAsync(context, request);
 
-    /// <summary>Answers a request for <c>/v1/leases/LEASE</c>.</summary>
+    /// <summary>Handles a request for <c>/v1/leases/LEASE</c>.</summary>
     public ValueTask<Problem?> HandleOneAsync(HttpContext context, ApiRequest request)
         => HttpMethods.IsDelete(context.Request.Method) ? RevokeAsync(context, request) : GetAsync(context, request);
 
-    /// <summary>Answers <c>POST /v1/leases/LEASE/keepalive</c>.</summary>
+    /// <summary>Handles <c>POST /v1/leases/LEASE/keepalive</c>.</summary>
     public async ValueTask<Problem?> KeepAliveAsync(HttpContext context, ApiRequest request)
     {
         if ((ParseId(request.Target, out long id) ?? QueryReader.ParseFlag(request.Target, known: null, out _)) is { } malformed)
@@ -41,7 +41,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
-    /// <summary>Answers <c>POST /v1/sessions</c>. A session is a lease that lives as long as results are remembered.</summary>
+    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease that lives as long as results are remembered.</summary>
     public async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
@@ -143,7 +143,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         }
 
         ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
-        if (KvReads.TellAge(context.Response, read) is { } refused)
+        if (KvReads.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
         }
@@ -178,14 +178,14 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         }
 
         ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
-        if (KvReads.TellAge(context.Response, read) is { } refused)
+        if (KvReads.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
         }
 
-        if (SlowClientLimiter.Check(context) is { } crowded)
+        if (SlowClientLimiter.Check(context) is { } overloaded)
         {
-            return crowded;
+            return overloaded;
         }
 
         KvView view = read.View!;

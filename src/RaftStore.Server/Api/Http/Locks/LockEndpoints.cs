@@ -11,12 +11,11 @@ using RaftStore.Services.Locks;
 
 namespace RaftStore.Server.Api.Http.Locks;
 
-/// <summary><c>/v1/locks/NAME</c>: takes a lock, shows its holder, and gives it back. Any thread.</summary>
+/// <summary><c>/v1/locks/NAME</c>: acquires a lock, shows its holder, and releases it.</summary>
 internal sealed class LockEndpoints(LockService locks, BodyReader bodies, CommonHeaders common)
 {
     private const string Prefix = "/v1/locks/";
 
-    /// <summary>Answers a request.</summary>
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string name))
@@ -90,7 +89,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         }
 
         ReadOutcome read = await locks.ReadAsync(request.Call, query.IsStale);
-        if (KvReads.TellAge(context.Response, read) is { } unread)
+        if (KvReads.SetStaleness(context.Response, read) is { } unread)
         {
             return unread;
         }

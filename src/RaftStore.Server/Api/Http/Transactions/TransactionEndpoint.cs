@@ -9,10 +9,9 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 
-/// <summary><c>POST /v1/txn</c>: compares, then carries out one of two lists of operations, atomically.</summary>
+/// <summary><c>POST /v1/txn</c>: compares, then runs one of two lists of operations, atomically.</summary>
 internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>Answers a request.</summary>
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, "explain", out bool explains) is { } malformed)

@@ -15,7 +15,7 @@ namespace RaftStore.Server.Api.Http.Transactions;
 /// <param name="reader">Reads the deferred parts of the result; null if it has none.</param>
 internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader? reader)
 {
-    /// <summary>Writes the whole answer.</summary>
+    /// <summary>Writes the whole response.</summary>
     /// <param name="explains">True to say which comparison did not hold.</param>
     /// <returns>False if the client has disconnected.</returns>
     public async ValueTask<bool> WriteAsync(TransactionRequest request, KvResult result, bool explains)

@@ -11,17 +11,16 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;
 
-/// <summary><c>GET /v1/watch</c>: reports changes as server-sent events until the client leaves.</summary>
+/// <summary><c>GET /v1/watch</c>: reports changes as server-sent events until the client disconnects.</summary>
 internal sealed class WatchEndpoint(NodeService host, WatchService watches, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>How long a watch is silent at most, unless the client asks for another time, in milliseconds.</summary>
+    /// <summary>The default interval of progress events, in milliseconds.</summary>
     private const int ProgressMs = 10_000;
 
-    private const int ProgressMsLeast = 100;
+    private const int MinProgressMs = 100;
 
     private const int MaxProgressMs = 600_000;
 
-    /// <summary>Answers a request.</summary>
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
         (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress) ?? SlowClientLimiter.Check(context)) is { } refused
             ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
@@ -62,7 +61,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
         }
         catch (AccessDeniedException)
         {
-            // The client is told why when it tries to continue.
+            // The client gets the error when it reconnects.
         }
         finally
         {
@@ -91,7 +90,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
         }
 
         progress = TimeSpan.FromMilliseconds(request.ProgressMs ?? ProgressMs);
-        if (progress.TotalMilliseconds is < ProgressMsLeast or > MaxProgressMs)
+        if (progress.TotalMilliseconds is < MinProgressMs or > MaxProgressMs)
         {
             return new Problem(ProblemType.InvalidParameter, "'progress' must be from 100ms to 10m.");
         }

@@ -18,7 +18,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     private const int MaxSharedBytes = 16 << 10;
 
     /// <summary>About how many bytes of encoded messages to write at a time.</summary>
-    private const int TogetherBytes = 32 << 10;
+    private const int BatchBytes = 32 << 10;
 
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
@@ -54,7 +54,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         return sending;
     }
 
-    /// <summary>Says that everything up to a revision was sent.</summary>
+    /// <summary>Writes a progress event: every change up to the revision was sent.</summary>
     private void WriteProgress(long revision)
     {
         writer.Write("event: progress\nid: "u8);
@@ -78,20 +78,20 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     private async ValueTask<bool> WriteAsync(List<WatchMessage> messages)
     {
         Func<WatchMessage, Task<byte[]>> encode = EncodeAsync;
-        using PoolingArrayBufferWriter<byte> together = new();
+        using PoolingArrayBufferWriter<byte> batch = new();
         foreach (WatchMessage message in messages)
         {
             bool isLong = message.Bytes > MaxSharedBytes;
             if (!isLong)
             {
                 byte[] encoded = await message.EncodeOnceAsync(encode);
-                together.Write(encoded);
+                batch.Write(encoded);
             }
 
-            if (isLong || together.WrittenCount >= TogetherBytes)
+            if (isLong || batch.WrittenCount >= BatchBytes)
             {
-                writer.Write(together.WrittenMemory.Span);
-                together.Clear(reuseBuffer: true);
+                writer.Write(batch.WrittenMemory.Span);
+                batch.Clear(reuseBuffer: true);
                 if (!await (isLong ? WriteAsync(writer, message) : writer.SendAsync()))
                 {
                     return false;
@@ -99,7 +99,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
             }
         }
 
-        writer.Write(together.WrittenMemory.Span);
+        writer.Write(batch.WrittenMemory.Span);
         return true;
     }
 
