@@ -72,7 +72,8 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         }
 
         // Exact totals would reveal when somebody else's key is created, and how long its value is.
-        bool showsTotals = view is not null && Permissions.Check(new ServiceCall(request.Call.Caller, Right.Metrics), view.Table<AuthView>()) is null;
+        bool showsTotals = view is not null
+            && Permissions.Check(new ServiceCall(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
         Contracts.NodeStatus body = Describe(status, hash, showsTotals);
         return common.WriteJson(context.Response, view is null ? body : WithStore(body, view, showsTotals), view?.Revision ?? 0);
     }

@@ -22,7 +22,8 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
     private const int MaxProgressMs = 600_000;
 
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
-        (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress) ?? SlowClientLimiter.Check(context)) is { } refused
+        (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress)
+            ?? SlowClientLimiter.Check(context)) is { } refused
             ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
 
     /// <summary>Sends a watch until it ends. An idle watch waits here, so each parameter and variable adds to its memory.</summary>
