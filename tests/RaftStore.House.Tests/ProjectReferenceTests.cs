@@ -2,33 +2,25 @@ using RaftStore.House.Tests.Scanning;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>Which project may refer to which. A dependency that is not listed here needs a decision, not just an edit.</summary>
+/// <summary>Which project may refer to which. A new reference needs a decision, and an arrow in the architecture's diagram.</summary>
 public sealed class ProjectReferenceTests
 {
-    private static readonly Dictionary<string, string[]> Allowed = new(StringComparer.Ordinal)
+    [Fact]
+    public void Diagram_Arrows_AreTheProjectReferences()
     {
-        ["RaftStore.Raft"] = [],
-        ["RaftStore.Storage"] = ["RaftStore.Raft"],
-        ["RaftStore.Kv"] = [],
-        ["RaftStore.Node"] = ["RaftStore.Kv", "RaftStore.Raft", "RaftStore.Storage"],
-        ["RaftStore.Cluster"] = ["RaftStore.Contracts", "RaftStore.Node"],
-        ["RaftStore.Services"] = ["RaftStore.Cluster"],
-        ["RaftStore.Server"] = ["RaftStore.Etcd", "RaftStore.Services"],
-        ["raftstore"] = ["RaftStore.Server"],
-        ["RaftStore.Contracts"] = [],
-        ["RaftStore.Client"] = ["RaftStore.Contracts"],
-        ["RaftStore.Etcd"] = [],
-        ["RaftStore.Verification"] = [],
-        ["RaftStore.Simulation"] = ["RaftStore.Node", "RaftStore.Verification"],
-        ["kvctl"] = ["RaftStore.Client", "RaftStore.Cluster", "RaftStore.Etcd", "RaftStore.Simulation", "RaftStore.Verification"],
-    };
+        IEnumerable<string> drawn =
+            from line in Repository.Read("docs/ARCHITECTURE.md").Split('\n')
+            let ends = line.Split(" --> ", StringSplitOptions.TrimEntries)
+            where ends.Length == 2
+            from target in ends[1].Split(" & ")
+            select $"{ends[0]} -> {target}";
+        IEnumerable<string> actual =
+            from project in SourceProject.All
+            from reference in project.References
+            select $"{project.Name} -> {reference}".Replace("RaftStore.", "", StringComparison.Ordinal);
 
-    [Fact]
-    public void SourceProjects_References_AreAllowed() => Rule.AssertNone(SourceProject.All.SelectMany(Violations));
-
-    [Fact]
-    public void Allowed_ListsEverySourceProject()
-        => Assert.Equal(Allowed.Keys.Order(StringComparer.Ordinal), SourceProject.All.Select(project => project.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(actual.Order(StringComparer.Ordinal), drawn.Order(StringComparer.Ordinal));
+    }
 
     [Fact]
     public void Solution_EveryProject_IsIncluded()
@@ -37,16 +29,4 @@ public sealed class ProjectReferenceTests
 
         Assert.All(Repository.Files(".csproj"), path => Assert.Contains($"\"{path}\"", solution, StringComparison.Ordinal));
     }
-
-    [Fact]
-    public void Violations_ReferenceNotAllowed_IsNamed()
-    {
-        const string Project = """<Project><ItemGroup><ProjectReference Include="..\RaftStore.Node\RaftStore.Node.csproj" /></ItemGroup></Project>""";
-
-        Assert.Equal(["RaftStore.Kv -> RaftStore.Node"], Violations(new SourceProject("RaftStore.Kv", Project)));
-        Assert.Empty(Violations(new SourceProject("RaftStore.Cluster", Project)));
-    }
-
-    private static IEnumerable<string> Violations(SourceProject project)
-        => project.References.Except(Allowed.GetValueOrDefault(project.Name, [])).Select(reference => $"{project.Name} -> {reference}");
 }
