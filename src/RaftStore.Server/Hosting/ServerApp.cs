@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Net.Http.Headers;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Audit;
