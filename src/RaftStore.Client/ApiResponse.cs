@@ -112,7 +112,7 @@ internal sealed class ApiResponse
 
     /// <summary>The exception for a response that no RaftStore node would give.</summary>
     public RaftStoreException Malformed(string what, Exception? inner = null) =>
-        new(_isWrite ? Outcome.Unknown : Outcome.NotApplied, $"{Endpoint.Authority} answered {Status}, but {what}; is it a RaftStore node?", inner)
+        new(_isWrite ? Outcome.Unknown : Outcome.NotApplied, $"{Endpoint.Authority} returned {Status}, but {what}; is it a RaftStore node?", inner)
         {
             Status = Status,
             Detail = what,

@@ -46,7 +46,7 @@ internal readonly struct Attempt
             };
         }
 
-        return TimedOut ? "did not answer in time" : "closed the connection before it answered";
+        return TimedOut ? "did not respond in time" : "closed the connection before it responded";
     }
 
     private static string? TlsErrorOf(Exception? error) => error switch

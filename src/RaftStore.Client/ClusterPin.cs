@@ -86,7 +86,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
                 }
 
                 ambiguous = new RaftStoreException(
-                    Outcome.NotApplied, "was not asked: the nodes that do not answer may belong to another cluster; --cluster-id says which one you mean");
+                    Outcome.NotApplied, "was not asked: the nodes that do not respond may belong to another cluster; --cluster-id says which one you mean");
                 await Task.Delay(options.RetryDelay, cancellationToken);
             }
             catch (OperationCanceledException e)
@@ -178,7 +178,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
 
         throw Refuse(
             $"{Names(responding)} {(responding.Length == 1 ? "belongs" : "belong")} to cluster {id}, which has no member at {Names(nonMembers)}; "
-            + $"no node answers there");
+            + "no node responds there");
     }
 
     private async Task<ApiResponse?> RequestAsync(Uri endpoint, string target, CancellationToken cancellationToken) =>

@@ -51,7 +51,7 @@ public sealed class RaftStoreException : Exception
     internal static string Describe(int status, string? title, string? detail, Uri endpoint)
     {
         var text = new StringBuilder();
-        text.Append(endpoint.Authority).Append(" answered ").Append(status);
+        text.Append(endpoint.Authority).Append(" returned ").Append(status);
         if (!string.IsNullOrEmpty(title))
         {
             text.Append(" (").Append(title).Append(')');

@@ -113,7 +113,7 @@ public sealed class ReadRetryTests
         RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));
 
         Assert.Equal(Outcome.NotApplied, failure.Outcome);
-        Assert.Contains("not answer in time", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("not respond in time", failure.Message, StringComparison.Ordinal);
     }
 
     [Theory]

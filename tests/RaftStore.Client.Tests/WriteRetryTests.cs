@@ -77,7 +77,7 @@ public sealed class WriteRetryTests
         }
 
         Assert.Equal(Outcome.Unknown, failure.Outcome);
-        Assert.Contains("not answer in time", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("not respond in time", failure.Message, StringComparison.Ordinal);
         Assert.Single(server.Requests);
         Assert.Empty(other.Requests);
         return true;
