@@ -65,12 +65,13 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 
     private readonly Lazy<Task<byte[]>> _document = new(() => BuildAsync(services));
 
-    /// <summary>Registers the generator. Schemas come from <see cref="ApiJson"/>, so it needs no reflection.</summary>
+    /// <summary>Registers the generator. Schemas come from <see cref="ApiJson"/>, so it needs no reflection. Only those get a name.</summary>
     public static void AddServices(IServiceCollection services) => services
         .AddSingleton<IApiDescriptionProvider, DescriptionProvider>()
         .ConfigureHttpJsonOptions(json =>
             (json.SerializerOptions.TypeInfoResolver, json.SerializerOptions.NumberHandling) = (ApiJson.Default, JsonNumberHandling.Strict))
-        .AddOpenApi(DocumentName, options => options.AddOperationTransformer(CompleteOperationAsync));
+        .AddOpenApi(DocumentName, options => options.AddOperationTransformer(CompleteOperationAsync).CreateSchemaReferenceId = type =>
+            type.Type.Assembly == typeof(ApiJson).Assembly ? OpenApiOptions.CreateDefaultSchemaReferenceId(type) : null);
 
     /// <summary>Responds with the document.</summary>
     public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
