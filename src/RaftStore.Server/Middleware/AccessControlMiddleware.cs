@@ -26,13 +26,13 @@ internal sealed class AccessControlMiddleware(
 
         Problem? rateLimited = IsRateLimited(request, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
         problem = rateLimited ?? problem ?? permissions.Check(new ServiceCall(caller, request.Permission));
-        if (request.Route.DefersAuthentication && problem?.Type == ProblemType.Unauthenticated)
+        if (request.Policy.DefersAuthentication && problem?.Type == ProblemType.Unauthenticated)
         {
             (caller, problem) = (caller with { Refusal = problem }, null);
         }
 
         request.Caller = caller;
-        if (log is null || request.Route.IsUnmetered)
+        if (log is null || request.Policy.IsUnmetered)
         {
             return problem;
         }
@@ -75,9 +75,9 @@ internal sealed class AccessControlMiddleware(
     /// <summary>An operator with the endpoint's admin permission is exempt, so that an overloaded cluster can still be managed.</summary>
     private bool IsRateLimited(ApiRequest request, in Caller caller)
     {
-        RequiredPermission exempt = (caller.IsAuthenticated ? request.Route.RateLimitExemption : null)
+        RequiredPermission exempt = (caller.IsAuthenticated ? request.Policy.RateLimitExemption : null)
             ?? (request.Permission & (RequiredPermission)AdminPermissions.All);
-        return !request.Route.IsUnmetered && (exempt == RequiredPermission.None || permissions.Check(new ServiceCall(caller, exempt)) is not null);
+        return !request.Policy.IsUnmetered && (exempt == RequiredPermission.None || permissions.Check(new ServiceCall(caller, exempt)) is not null);
     }
 }
 

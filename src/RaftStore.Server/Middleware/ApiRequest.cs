@@ -7,11 +7,11 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>What the middleware knows about a request. It is a feature of the <see cref="HttpContext"/>.</summary>
 /// <param name="Target">The raw request target. Handlers take keys and names from it, never from the decoded path.</param>
-/// <param name="Route">The policy of the request's endpoint.</param>
-internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Route)
+/// <param name="Policy">The policy of the request's endpoint.</param>
+internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 {
     /// <summary>The permission that the request requires: that of its endpoint, unless the handler asks for more.</summary>
-    public RequiredPermission Permission { get; init; } = Route.Permission!.Value;
+    public RequiredPermission Permission { get; init; } = Policy.Permission!.Value;
 
     /// <summary>The 405 error, if the path has endpoints only for other methods.</summary>
     public Problem? WrongMethod { get; init; }

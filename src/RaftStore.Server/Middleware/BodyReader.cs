@@ -28,8 +28,8 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
     /// <summary>Reads a whole JSON document, without parsing it.</summary>
     /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to respond with.</returns>
-    public ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy route, BodyBuffer body) => MediaTypes.IsJson(context.Request.ContentType)
-        ? ReadAsync(context, route, body)
+    public ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body) => MediaTypes.IsJson(context.Request.ContentType)
+        ? ReadAsync(context, policy, body)
         : ValueTask.FromResult<Problem?>(
             new Problem(ProblemType.UnsupportedMediaType, "The body must be a JSON object, sent with Content-Type: application/json (curl --json does that)."));
 
@@ -37,10 +37,10 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     /// <param name="prefixBytes">Free bytes to leave in front of the body.</param>
     /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to respond with.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy route, BodyBuffer body, int prefixBytes = 0)
+    public async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body, int prefixBytes = 0)
     {
         HttpRequest http = context.Request;
-        if (http.ContentLength is { } announced && await route.BodyLimit(announced) is { } refused)
+        if (http.ContentLength is { } announced && await policy.BodyLimit(announced) is { } refused)
         {
             if (http.Headers.Expect.Count == 0)
             {
@@ -67,7 +67,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
         {
             ReadResult result = await reader.ReadBodyAsync();
             ReadOnlySequence<byte> bytes = result.Buffer;
-            Problem? tooLong = await route.BodyLimit(body.Length + bytes.Length);
+            Problem? tooLong = await policy.BodyLimit(body.Length + bytes.Length);
             bool taken = tooLong is null && !result.IsCanceled && body.TryAppend(bytes, result.IsCompleted);
             for (int retry = 0; tooLong is null && !taken && body.Arrival.AbortReason is null && retry < RequestBodyBudget.MaxRetries; retry++)
             {

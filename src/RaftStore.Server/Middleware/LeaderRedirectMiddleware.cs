@@ -45,7 +45,7 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
             return null;
         }
 
-        if (request.Route.NodeState < RequiredNodeState.Running)
+        if (request.Policy.NodeState < RequiredNodeState.Running)
         {
             return QueryReader.Unknown(Parameter);
         }

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Middleware;
 internal sealed class LongRunningMiddleware(RequestDelegate next)
 {
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
-    public Task InvokeAsync(HttpContext context) => ApiRequest.Of(context).Route.IsLongRunning && context.Features.Get<LongRunningRequests>() is { } requests
+    public Task InvokeAsync(HttpContext context) => ApiRequest.Of(context).Policy.IsLongRunning && context.Features.Get<LongRunningRequests>() is { } requests
         ? CountAsync(context, requests) : next(context);
 
     private async Task CountAsync(HttpContext context, LongRunningRequests requests)

@@ -10,8 +10,8 @@ internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node
     private const int PollIntervalMs = 10;
 
     /// <inheritdoc/>
-    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => Check(request.Route) is { } problem
-        ? WaitForStartAsync(request.Route, problem, context.RequestAborted) : default;
+    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => Check(request.Policy) is { } problem
+        ? WaitForStartAsync(request.Policy, problem, context.RequestAborted) : default;
 
     /// <summary>A request of etcd's API waits until the node has started and loaded its snapshot, for at most the request timeout.</summary>
     private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, Problem? problem, CancellationToken cancellationToken)

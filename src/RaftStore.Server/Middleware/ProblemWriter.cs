@@ -6,7 +6,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Writes error answers as <c>application/problem+json</c> (RFC 9457). For a write, <c>outcome</c> says whether it was applied.</summary>
+/// <summary>Writes error responses as <c>application/problem+json</c> (RFC 9457). For a write, <c>outcome</c> says whether it was applied.</summary>
 internal static class ProblemWriter
 {
     private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new(["Bearer realm=\"raftstore\"", "Basic realm=\"raftstore\""]);
@@ -14,14 +14,14 @@ internal static class ProblemWriter
     /// <summary>Keeps quotation marks in messages readable.</summary>
     public static readonly JsonWriterOptions Options = new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Writes the whole answer.</summary>
+    /// <summary>Writes the whole response.</summary>
     /// <param name="leader">The leader's name, if known.</param>
     public static void Write(HttpContext context, Problem problem, string? leader)
     {
         HttpResponse response = context.Response;
         if (WriteGuardMiddleware.IsIdempotent(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
         {
-            // This try did not reach the log, which knows whether an earlier one with the same key was applied.
+            // This attempt did not reach the log. Only the log knows whether an earlier one with the same key was applied.
             problem = problem with { IsOutcomeUnknown = true };
         }
 

@@ -47,7 +47,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Permissi
             string text = credentials.ToString();
             return text.StartsWith(Basic, StringComparison.OrdinalIgnoreCase)
                 ? authenticator.LogInAsync(anonymous, text[Basic.Length..])
-                : authenticator.IdentifyAsync(anonymous, rules, text, extendsLogin: request.Route.IsEtcd);
+                : authenticator.IdentifyAsync(anonymous, rules, text, extendsLogin: request.Policy.IsEtcd);
         }
 
         return new((rules is { IsEnabled: true } ? authenticator.Identify(anonymous, rules, context.Connection.ClientCertificate) : anonymous, null));

@@ -28,14 +28,14 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
         using Activity? activity = telemetry.Begin(context, request);
         try
         {
-            if (!request.Route.RunsInline)
+            if (!request.Policy.RunsInline)
             {
                 // A request starts on an I/O thread that serves many sockets. Move it to the thread pool.
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 
             await next(context);
-            if (request.Problem is null && context.Response.HasStarted && !request.Route.IsGrpc)
+            if (request.Problem is null && context.Response.HasStarted && !request.Policy.IsGrpc)
             {
                 // Kestrel does not send what a handler wrote after its last flush.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
@@ -55,7 +55,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
         {
             if (request.Problem is { } problem)
             {
-                WriteError(context, request.Route.ErrorFormat, problem);
+                WriteError(context, request.Policy.ErrorFormat, problem);
             }
         }
         finally
@@ -65,7 +65,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
         }
     }
 
-    private static string OutcomeOf(HttpContext context, ApiRequest request) => request.Problem?.Type.Name ?? request.Route.ErrorFormat?.OutcomeOf(context)
+    private static string OutcomeOf(HttpContext context, ApiRequest request) => request.Problem?.Type.Name ?? request.Policy.ErrorFormat?.OutcomeOf(context)
         ?? (context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status ? status.ToString(CultureInfo.InvariantCulture) : "ok");
 
     private Problem ToProblem(HttpContext context, Exception exception)

@@ -73,7 +73,7 @@ internal sealed class RequestTelemetry
         ActivityContext parent = Activity.Current is null && ActivityContext.TryParse(headers.TraceParent, headers.TraceState, true, out ActivityContext remote)
             ? remote : default;
         string name = context.GetEndpoint() is RouteEndpoint endpoint
-            ? request.Route.IsGrpc ? request.Route.MetricName : $"{context.Request.Method} {endpoint.RoutePattern.RawText}"
+            ? request.Policy.IsGrpc ? request.Policy.MetricName : $"{context.Request.Method} {endpoint.RoutePattern.RawText}"
             : "HTTP";
         return Source.StartActivity(name, ActivityKind.Server, parent)?.SetTag("raftstore.node", _nodeName);
     }
@@ -82,10 +82,10 @@ internal sealed class RequestTelemetry
     public void End(HttpContext context, ApiRequest request, TimeSpan elapsed, Activity? activity)
     {
         Interlocked.Decrement(ref _inFlight);
-        if (request.Route.IsGrpc)
+        if (request.Policy.IsGrpc)
         {
             GrpcStatusOf(context, out StatusCode code);
-            KeyValuePair<string, object?> rpc = new("method", request.Route.MetricName);
+            KeyValuePair<string, object?> rpc = new("method", request.Policy.MetricName);
             _grpcRequests.Add(1, rpc, new("code", Enum.GetName(code)));
             _grpcDuration.Record(elapsed.TotalSeconds, rpc);
             activity?.SetTag("rpc.grpc.status_code", (int)code).SetStatus(
@@ -95,7 +95,7 @@ internal sealed class RequestTelemetry
 
         // A client chooses the method, so unusual ones share a label.
         int status = context.Response.StatusCode;
-        KeyValuePair<string, object?> route = new("route", request.Route.MetricName);
+        KeyValuePair<string, object?> route = new("route", request.Policy.MetricName);
         KeyValuePair<string, object?> method = new("method", context.Request.Method is "GET" or "HEAD" or "PUT" or "DELETE" ? context.Request.Method : "other");
         _httpRequests.Add(1, route, method, new("status", BoxedStatus[status] ??= status));
         _httpDuration.Record(elapsed.TotalSeconds, route, method);

@@ -34,7 +34,7 @@ internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSe
 
     private Problem? Validate(HttpContext context, ApiRequest request)
     {
-        if (!request.Route.AllowsAnyHost && !_hosts.Allows(context))
+        if (!request.Policy.AllowsAnyHost && !_hosts.Allows(context))
         {
             return new Problem(ProblemType.HostNotAllowed,
                 "This node does not know the name in the Host header. Add it to --allowed-hosts, or use TLS or an IP address.");

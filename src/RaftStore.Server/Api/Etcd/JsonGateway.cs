@@ -154,7 +154,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         where T : new()
     {
         using BodyBuffer body = bodies.NewBuffer();
-        if (await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Route, body) is { } refused)
+        if (await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) is { } refused)
         {
             return (null, refused);
         }

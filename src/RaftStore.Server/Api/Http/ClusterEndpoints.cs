@@ -26,7 +26,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
     {
         if (new QueryReader(request.Target.Query) is var query && query.Next())
         {
-            return KvParameterNames.Unknown(query.Name);
+            return QueryReader.Unknown(query.Name);
         }
 
         ClusterView view = await host.DescribeClusterAsync();
@@ -48,7 +48,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         {
             if (query.Name is not "at")
             {
-                return KvParameterNames.Unknown(query.Name);
+                return QueryReader.Unknown(query.Name);
             }
 
             if (at >= 0 || !long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out at))

@@ -31,7 +31,7 @@ internal static class JsonBody
     {
         using BodyBuffer buffer = bodies.NewBuffer();
         T body = default!;
-        Problem? problem = await bodies.ReadJsonAsync(context, request.Route, buffer) ?? Parse(buffer.Bytes.Span, out body, limits);
+        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? Parse(buffer.Bytes.Span, out body, limits);
         return (body, problem);
     }
 

@@ -157,7 +157,4 @@ internal static class KvParameterNames
         KvParameters.Lease => "lease",
         _ => throw new ArgumentOutOfRangeException(nameof(parameter), parameter, "Not a single parameter."),
     };
-
-    /// <summary>The error for an unknown parameter.</summary>
-    public static Problem Unknown(ReadOnlySpan<char> name) => QueryReader.Unknown(name);
 }

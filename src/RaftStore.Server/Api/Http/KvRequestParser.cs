@@ -26,7 +26,7 @@ internal static class KvRequestParser
             KvParameters parameter = KvParameterNames.Find(query.Name, out bool isBase64);
             if (parameter == KvParameters.None)
             {
-                return KvParameterNames.Unknown(query.Name);
+                return QueryReader.Unknown(query.Name);
             }
 
             if ((into.Given & parameter) != 0)

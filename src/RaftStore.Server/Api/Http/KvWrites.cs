@@ -95,7 +95,7 @@ internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders
         => context.Request.Headers.ContentEncoding is { Count: > 0 } coding && !string.Equals(coding.ToString(), "identity", StringComparison.OrdinalIgnoreCase)
             ? ValueTask.FromResult<Problem?>(new Problem(ProblemType.UnsupportedMediaType,
                 $"The store does not record the Content-Encoding {coding}. Send the value without an encoding."))
-            : bodies.ReadAsync(context, request.Received.Route, request.Value, prefixBytes: PutCommand.PrefixBytes(request.Key.Length, request.Lease));
+            : bodies.ReadAsync(context, request.Received.Policy, request.Value, prefixBytes: PutCommand.PrefixBytes(request.Key.Length, request.Lease));
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     private static async ValueTask WriteResponseAsync(HttpResponse response, KvResult result, KvRequest request, bool isPut)

@@ -63,6 +63,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         [WriteGuardMiddleware.FenceHeader] = (JsonSchemaType.String, "NAME=TOKEN: writes only while this token holds that lock."),
     };
 
+#pragma warning disable VSTHRD011, VSTHRD003 // These rules prevent deadlocks on a main thread, and the server has none.
     private readonly Lazy<Task<byte[]>> _document = new(() => BuildAsync(services));
 
     /// <summary>Registers the generator. Schemas come from <see cref="ApiJson"/>, so it needs no reflection. Only those get a name.</summary>
@@ -77,6 +78,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
     public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         byte[] document = await _document.Value;
+#pragma warning restore VSTHRD011, VSTHRD003
         common.Apply(context.Response);
         WholeBody.Write(context.Response, MediaTypes.Json, document);
         return null;

@@ -36,7 +36,7 @@ internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf
                 case "encoding" when showsKeys:
                     return new Problem(ProblemType.InvalidParameter, "'encoding' must be utf8 or base64.");
                 default:
-                    return KvParameterNames.Unknown(query.Name);
+                    return QueryReader.Unknown(query.Name);
             }
         }
 

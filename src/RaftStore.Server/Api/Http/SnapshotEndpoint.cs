@@ -34,7 +34,7 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
         {
             if (query.Name is not "consistency")
             {
-                return KvParameterNames.Unknown(query.Name);
+                return QueryReader.Unknown(query.Name);
             }
 
             isStale = query.Value is "stale";

@@ -67,7 +67,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         {
             if (query.Name is not "token")
             {
-                return KvParameterNames.Unknown(query.Name);
+                return QueryReader.Unknown(query.Name);
             }
 
             token = long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : 0;

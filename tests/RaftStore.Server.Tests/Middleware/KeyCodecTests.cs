@@ -2,7 +2,7 @@ using System.Buffers.Text;
 using System.Text;
 using RaftStore.Server.Middleware;
 
-namespace RaftStore.Server.Tests.Http;
+namespace RaftStore.Server.Tests.Middleware;
 
 public sealed class KeyCodecTests
 {

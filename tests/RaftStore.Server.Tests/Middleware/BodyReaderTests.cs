@@ -4,7 +4,7 @@ using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Tests.Http;
+namespace RaftStore.Server.Tests.Middleware;
 
 /// <summary>A route with long JSON bodies, as transactions will have. The limit on values does not apply to them.</summary>
 [Collection(OneNodeCollection.Name)]

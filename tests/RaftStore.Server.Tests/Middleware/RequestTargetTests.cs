@@ -1,6 +1,6 @@
 using RaftStore.Server.Middleware;
 
-namespace RaftStore.Server.Tests.Http;
+namespace RaftStore.Server.Tests.Middleware;
 
 public sealed class RequestTargetTests
 {

@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using RaftStore.Kv.Commands;
 using RaftStore.Server.Middleware;
 
-namespace RaftStore.Server.Tests.Http;
+namespace RaftStore.Server.Tests.Middleware;
 
 public sealed class BodyBufferTests
 {

@@ -4,7 +4,7 @@ using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Tests.Http;
+namespace RaftStore.Server.Tests.Middleware;
 
 public sealed class RequestBodyBudgetTests : IDisposable
 {

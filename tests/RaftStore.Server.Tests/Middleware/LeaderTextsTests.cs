@@ -3,7 +3,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Middleware;
 
-namespace RaftStore.Server.Tests.Http;
+namespace RaftStore.Server.Tests.Middleware;
 
 public sealed class LeaderTextsTests
 {
