@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 

@@ -1,6 +1,3 @@
-using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>The query parameters of <c>/v1/kv</c>.</summary>
