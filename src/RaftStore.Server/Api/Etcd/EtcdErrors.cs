@@ -63,7 +63,8 @@ internal static class EtcdErrors
     public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
 
     /// <summary>The error for a caller without permission for a key.</summary>
-    public static RpcException Of(AccessDeniedException denied) => Of(denied.IsAuthenticated ? Permissions.Refuse(isAuthenticated: true) : Permissions.LoginEnded());
+    public static RpcException Of(AccessDeniedException denied) =>
+        Of(denied.IsAuthenticated ? Permissions.Refuse(isAuthenticated: true) : Permissions.LoginEnded());
 
     /// <summary>Maps an error of the services.</summary>
     public static RpcException Of(Problem problem)
