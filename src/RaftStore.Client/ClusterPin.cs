@@ -1,5 +1,3 @@
-using RaftStore.Contracts;
-
 namespace RaftStore.Client;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using RaftStore.Contracts;
-
 namespace RaftStore.Client;
 
 /// <summary>Injects faults into nodes that run with <c>--enable-fault-injection</c>. Thread-safe.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Client;
 
 /// <summary>Binds a write to a lock: it is refused unless this token still holds the lock when the write is applied.</summary>

@@ -1,6 +1,3 @@
-using System.Globalization;
-using RaftStore.Contracts;
-
 namespace RaftStore.Client;
 
 /// <summary>Grants, renews, shows and revokes leases. Thread-safe. Write keys under a lease with <see cref="PutOptions.Lease"/>.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Contracts;
-
 namespace RaftStore.Client;
 
 /// <summary>Acquires locks. Thread-safe.</summary>

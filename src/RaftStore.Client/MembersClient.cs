@@ -1,5 +1,3 @@
-using RaftStore.Contracts;
-
 namespace RaftStore.Client;
 
 /// <summary>Changes the members and the leader of the cluster. Thread-safe.</summary>

@@ -1,5 +1,4 @@
 using System.Text;
-using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 

@@ -1,6 +1,4 @@
-using System.Globalization;
 using System.Text;
-using RaftStore.Contracts;
 
 namespace RaftStore.Client;
 

@@ -1,5 +1,3 @@
-using RaftStore.Contracts;
-
 namespace RaftStore.Client;
 
 /// <summary>Comparisons and two lists of operations. The store runs all of one list in one revision, or changes nothing.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Contracts;
-
 namespace RaftStore.Client;
 
 /// <summary>What a <see cref="Transaction"/> did.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Client;
 
 /// <summary>A condition on a key. It is checked at the moment when the write is applied.</summary>

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.IO.Hashing;
 #pragma warning disable RS0030 // Nothing of System.IO may be used here; this namespace below it hashes bytes in memory.
 

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Kv;
 
 /// <summary>The bytes of a <see cref="RangeQuery"/>: a read in a transaction, or a deferred read in a <see cref="KvResult"/>.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node;
 
 /// <summary>The result of a membership change, a leadership transfer or a repair. The numbers are part of the wire format.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node;
 
 /// <summary>The state machine threw while it applied an entry. Its state is undefined from then on, so the node must stop.</summary>

@@ -1,6 +1,3 @@
-using RaftStore.Kv.Reads;
-using RaftStore.Raft.Protocol;
-
 namespace RaftStore.Node;
 
 /// <summary>The state at one applied entry, captured in constant time. A snapshot can be written from it later, on any thread.</summary>

@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Node;
 
 /// <summary>The cluster as the leader sees it, or as this node does if there is no leader.</summary>

@@ -1,7 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Node;
 
 /// <summary>The three connections to a peer. Traffic on one never waits for traffic on another.</summary>

@@ -1,7 +1,3 @@
-using RaftStore.Kv;
-using RaftStore.Kv.Store;
-using RaftStore.Raft;
-
 namespace RaftStore.Node;
 
 /// <summary>The limits and settings of one node.</summary>

@@ -1,9 +1,4 @@
-using RaftStore.Kv.Store;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.State;
-using RaftStore.Storage;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node;
 

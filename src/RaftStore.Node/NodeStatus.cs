@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Node;
 
 /// <summary>A node's status, as it sees itself. Immutable.</summary>

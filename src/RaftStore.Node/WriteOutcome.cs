@@ -1,5 +1,3 @@
-using RaftStore.Kv;
-
 namespace RaftStore.Node;
 
 /// <summary>Whether a write was applied.</summary>

@@ -1,12 +1,10 @@
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Server.Hosting;
 using RaftStore.Services.Limits;
-using RaftStore.Services.Status;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Server;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftStore.Cluster.Settings;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Server;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Simulation;
 
 // Usage: RaftStore.Simulation --seed S   prints the trace of one run RaftStore.Simulation [--seeds N] [--first F]   runs many seeds and reports the failures

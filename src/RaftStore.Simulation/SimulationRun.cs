@@ -1,8 +1,4 @@
-using RaftStore.Node;
 using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Recovery;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Bootstrap;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Faults;
@@ -11,7 +7,6 @@ using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
 
 namespace RaftStore.Simulation;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation;

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
 using System.Reflection;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Machines;

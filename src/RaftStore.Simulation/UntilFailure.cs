@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Simulation;
 
 /// <summary>Runs seeds one by one until one breaks a rule. It prints each seed before its run, so that the seed is known even if the process hangs or

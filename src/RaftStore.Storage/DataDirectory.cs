@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;

@@ -1,4 +1,3 @@
-using RaftStore.Raft;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;

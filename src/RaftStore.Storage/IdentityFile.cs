@@ -2,8 +2,6 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage.Files;
 

@@ -1,5 +1,3 @@
-using System.CommandLine;
-using System.Text;
 using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Auth;
 using RaftStore.Kvctl.Bench;

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.CommandLine.Completions;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

@@ -1,4 +1,3 @@
-using System.Text;
 using RaftStore.Kvctl;
 using RaftStore.Kvctl.Terminal;
 

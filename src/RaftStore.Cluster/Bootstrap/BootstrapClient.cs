@@ -2,11 +2,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Transport;
-using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 

@@ -1,4 +1,3 @@
-using RaftStore.Raft;
 using RaftStore.Storage;
 
 namespace RaftStore.Cluster.Bootstrap;

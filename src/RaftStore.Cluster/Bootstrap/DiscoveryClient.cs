@@ -2,8 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Transport;
-using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Bootstrap;
 

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Log lines of discovery, and of a node that tells the cluster its new address: event ids 2400 to 2499.</summary>

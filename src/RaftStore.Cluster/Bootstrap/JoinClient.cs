@@ -5,8 +5,6 @@ using System.Text.Json;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Contracts;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using RaftStore.Cluster.Settings;
-using RaftStore.Node.Bootstrap;
 
 namespace RaftStore.Cluster.Bootstrap;
 

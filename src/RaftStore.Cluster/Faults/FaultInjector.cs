@@ -1,8 +1,6 @@
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Faults;
 

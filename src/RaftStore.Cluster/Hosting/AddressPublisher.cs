@@ -1,9 +1,7 @@
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node;
-using RaftStore.Node.Handshakes;
 using RaftStore.Node.Runtime;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Hosting;
 

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Decides which changes of leader are worth a log line. After a node has voted, it knows no leader until the winner contacts it. That is an

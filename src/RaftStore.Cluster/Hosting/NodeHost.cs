@@ -6,12 +6,8 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
-using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Handshakes;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 

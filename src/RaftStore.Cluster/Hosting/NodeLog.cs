@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Log lines of startup, shutdown and a running node: event ids 2200 to 2399.</summary>

@@ -2,8 +2,6 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Hosting;
 

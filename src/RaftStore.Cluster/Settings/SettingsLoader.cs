@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using RaftStore.Node.Bootstrap;
 
 namespace RaftStore.Cluster.Settings;
 

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
 using RaftStore.Raft.Log;
 

@@ -1,8 +1,5 @@
 using System.Net.Sockets;
-using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Transport;
 

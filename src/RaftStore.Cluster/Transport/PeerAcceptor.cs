@@ -1,9 +1,5 @@
 using RaftStore.Cluster.Limits;
-using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Transport;
 

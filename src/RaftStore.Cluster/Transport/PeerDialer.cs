@@ -1,10 +1,7 @@
 using System.Net.Sockets;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
-using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Transport;
 

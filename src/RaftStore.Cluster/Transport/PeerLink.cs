@@ -1,5 +1,3 @@
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>All connections with one other node, by channel and direction. Written under the transport's lock.</summary>

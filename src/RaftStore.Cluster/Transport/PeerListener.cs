@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 

@@ -1,5 +1,4 @@
 using RaftStore.Node;
-using RaftStore.Raft;
 
 namespace RaftStore.Cluster.Transport;
 

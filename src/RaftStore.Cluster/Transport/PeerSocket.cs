@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
-using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 

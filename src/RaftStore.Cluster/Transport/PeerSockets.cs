@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using RaftStore.Cluster.Tls;
-using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 

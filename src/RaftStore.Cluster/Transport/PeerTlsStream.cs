@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Tls;
-using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 

@@ -1,9 +1,6 @@
 using System.Collections.Immutable;
 using System.Net.Sockets;
 using RaftStore.Node;
-using RaftStore.Node.Handshakes;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Cluster.Transport;
 

@@ -1,6 +1,4 @@
 using System.Net.Sockets;
-using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Handshakes;
 
 namespace RaftStore.Cluster.Transport;
 

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace RaftStore.Kv.Auth;
 
 /// <summary>A user, or a machine with a token.</summary>

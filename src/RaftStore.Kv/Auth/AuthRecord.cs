@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace RaftStore.Kv.Auth;
 
 /// <summary>A role, a user or a token, as the cluster stores it.</summary>

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace RaftStore.Kv.Auth;
 
 /// <summary>A named set of permissions that several accounts can share.</summary>

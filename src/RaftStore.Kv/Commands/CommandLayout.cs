@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Kv.Commands;
 
 /// <summary>The parts that the layouts in <c>COMMANDS.md</c> share.</summary>

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;

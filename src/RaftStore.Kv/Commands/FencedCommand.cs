@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-using System.Text;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;

@@ -1,6 +1,4 @@
-using System.Buffers.Binary;
 using System.Collections;
-using System.Text;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Kv.Memory;
 
 /// <summary>Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.</summary>

@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Buffers.Binary;
 using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;

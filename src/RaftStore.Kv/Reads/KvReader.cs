@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Mvcc;

@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Buffers.Binary;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;

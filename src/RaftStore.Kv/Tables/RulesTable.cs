@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Kv.Tables;
 
 /// <summary>Holds the <see cref="RulesVersion"/> in force.</summary>

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Kv.Tables;
 
 /// <summary>The cluster's settings.</summary>

@@ -1,8 +1,6 @@
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 

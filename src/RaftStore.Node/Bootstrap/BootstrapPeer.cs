@@ -1,5 +1,3 @@
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Node.Bootstrap;
 
 /// <summary>The bootstrap state of one other initial member. Only messages from the peer's current run are trusted: they must echo a challenge that was

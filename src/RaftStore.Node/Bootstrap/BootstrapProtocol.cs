@@ -1,8 +1,3 @@
-using System.Collections.Immutable;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-using RaftStore.Storage;
-
 namespace RaftStore.Node.Bootstrap;
 
 /// <summary>Bootstraps exactly one cluster from initial members with empty disks. It is a pure state machine: the caller sends the messages, writes the

@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using RaftStore.Raft.Membership;
-using RaftStore.Storage;
-
 namespace RaftStore.Node.Bootstrap;
 
 /// <summary>Explains in one sentence why a cluster is not formed yet, for status, health and the log. Problems that need an operator come first.</summary>

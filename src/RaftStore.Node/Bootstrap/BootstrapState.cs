@@ -1,7 +1,4 @@
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-using RaftStore.Storage;
 
 namespace RaftStore.Node.Bootstrap;
 

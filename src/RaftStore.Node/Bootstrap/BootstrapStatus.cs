@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Node.Bootstrap;
 
 /// <summary>The only message of the bootstrap protocol. It is sent periodically, so losses and duplicates are harmless.</summary>

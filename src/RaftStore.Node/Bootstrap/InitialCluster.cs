@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Node.Bootstrap;
 
 /// <summary>Turns the initial members in <c>--cluster</c> into a configuration. Only this class assigns their ids.</summary>

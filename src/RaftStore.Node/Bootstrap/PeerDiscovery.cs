@@ -1,6 +1,4 @@
-using System.Collections.Immutable;
 using RaftStore.Node.Messages;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 

@@ -1,6 +1,4 @@
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Bootstrap;
 

@@ -1,6 +1,5 @@
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Bootstrap;
 

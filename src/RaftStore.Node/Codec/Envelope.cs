@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node.Codec;
 
 /// <summary>The start of every frame's body.</summary>

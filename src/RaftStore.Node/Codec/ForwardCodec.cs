@@ -1,6 +1,4 @@
-using RaftStore.Kv;
 using RaftStore.Node.Messages;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
 

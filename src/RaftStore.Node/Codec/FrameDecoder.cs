@@ -1,11 +1,5 @@
 using System.Buffers.Binary;
-using System.Collections.Immutable;
-using RaftStore.Kv;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,6 +1,4 @@
 using System.Buffers.Binary;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,7 +1,4 @@
 using System.Buffers.Binary;
-using System.Collections.Immutable;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,6 +1,4 @@
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Kv;
 using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;

@@ -1,8 +1,4 @@
-using System.Collections.Immutable;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Codec;
 

@@ -1,11 +1,6 @@
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Store;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Node.StateMachine;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Corruption;
 

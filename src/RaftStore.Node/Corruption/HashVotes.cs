@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node.Corruption;
 
 /// <summary>The members' state hashes at one applied index.</summary>

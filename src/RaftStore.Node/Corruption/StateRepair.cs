@@ -1,10 +1,6 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Node.Snapshots;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Protocol;
-using RaftStore.Storage;
 
 namespace RaftStore.Node.Corruption;
 

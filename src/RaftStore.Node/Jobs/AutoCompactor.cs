@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Node.Loop;
 using RaftStore.Node.StateMachine;
 

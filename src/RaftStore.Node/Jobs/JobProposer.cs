@@ -1,8 +1,5 @@
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Loop;
 using RaftStore.Node.StateMachine;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Jobs;
 

@@ -1,9 +1,6 @@
-using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Node.StateMachine;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Jobs;
 

@@ -1,8 +1,5 @@
-using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Jobs;
 

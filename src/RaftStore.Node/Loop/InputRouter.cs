@@ -1,6 +1,3 @@
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Protocol;
-
 namespace RaftStore.Node.Loop;
 
 /// <summary>Routes each input to the components that registered for its type, with one lookup per input. Event loop only.</summary>

@@ -1,6 +1,4 @@
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Loop;
 

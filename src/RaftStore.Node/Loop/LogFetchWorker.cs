@@ -1,7 +1,3 @@
-using RaftStore.Raft.Log;
-using RaftStore.Storage.Files;
-using RaftStore.Storage.Wal;
-
 namespace RaftStore.Node.Loop;
 
 /// <summary>Reads old log entries from disk for followers that need them, piece by piece, in the order in which the core asks. It has its own thread, so that

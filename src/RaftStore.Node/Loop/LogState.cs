@@ -1,10 +1,3 @@
-using System.Collections.Immutable;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.State;
-using RaftStore.Storage.Wal;
-
 namespace RaftStore.Node.Loop;
 
 /// <summary>The event loop's view of the log on disk: pending requests, free space, duration of syncs. Event loop only.</summary>

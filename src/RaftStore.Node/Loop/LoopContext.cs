@@ -1,7 +1,4 @@
-using RaftStore.Kv;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
 
 namespace RaftStore.Node.Loop;
 

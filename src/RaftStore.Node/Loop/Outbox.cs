@@ -1,8 +1,4 @@
 using RaftStore.Node.Codec;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Loop;
 

@@ -1,5 +1,4 @@
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Loop;
 

@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.State;
-
 namespace RaftStore.Node.Loop;
 
 /// <summary>Generates request ids that do not repeat across restarts, so that a late response to an earlier run matches no request of this one. The lower half

@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-
 namespace RaftStore.Node.Loop;
 
 /// <summary>Delays a retry to the same leader, so that a stale leader hint cannot cause a busy loop. A new leader or term ends the delay.</summary>

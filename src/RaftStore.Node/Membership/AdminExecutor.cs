@@ -1,9 +1,6 @@
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 

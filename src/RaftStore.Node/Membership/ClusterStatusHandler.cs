@@ -1,8 +1,5 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Membership;
 

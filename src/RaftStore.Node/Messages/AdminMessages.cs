@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-
 namespace RaftStore.Node.Messages;
 
 /// <summary>A membership change, a leadership transfer or a repair.</summary>

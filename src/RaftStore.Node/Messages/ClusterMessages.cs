@@ -1,6 +1,3 @@
-using RaftStore.Kv;
-using RaftStore.Raft;
-
 namespace RaftStore.Node.Messages;
 
 /// <summary>Asks the leader what it knows of the cluster.</summary>

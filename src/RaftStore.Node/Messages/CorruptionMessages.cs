@@ -1,7 +1,3 @@
-using RaftStore.Kv;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
-
 namespace RaftStore.Node.Messages;
 
 /// <summary>A member's state hash at an applied index.</summary>

@@ -1,7 +1,3 @@
-using RaftStore.Kv;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
-
 namespace RaftStore.Node.Messages;
 
 /// <summary>The outcome of a forwarded command. The numbers are part of the wire format.</summary>

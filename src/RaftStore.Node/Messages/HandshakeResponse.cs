@@ -1,7 +1,5 @@
-using System.Collections.Immutable;
 using System.ComponentModel;
 using ProtoBuf;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Messages;
 

@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
-
 namespace RaftStore.Node.Messages;
 
 /// <summary>A request to another member that gets one response.</summary>

@@ -1,9 +1,6 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.StateMachine;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Reads;
 

@@ -1,8 +1,4 @@
 using RaftStore.Kv.Snapshots;
-using RaftStore.Kv.Store;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;

@@ -1,5 +1,3 @@
-using RaftStore.Kv.Commands;
-
 namespace RaftStore.Node.Recovery;
 
 /// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients remember revisions, fencing tokens and lease ids

@@ -1,13 +1,6 @@
 using System.Net;
 using System.Security.Cryptography;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Store;
 using RaftStore.Node.Bootstrap;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;

@@ -1,11 +1,5 @@
 using RaftStore.Kv.Snapshots;
-using RaftStore.Kv.Store;
-using RaftStore.Raft;
-using RaftStore.Raft.State;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Recovery;
 

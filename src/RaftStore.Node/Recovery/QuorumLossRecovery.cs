@@ -1,12 +1,4 @@
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Store;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Membership;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Recovery;
 

@@ -1,9 +1,4 @@
 using RaftStore.Node.Loop;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Protocol;
-using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Runtime;
 

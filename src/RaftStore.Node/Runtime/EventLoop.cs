@@ -1,4 +1,3 @@
-using RaftStore.Kv.Store;
 using RaftStore.Node.Jobs;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Waiters;

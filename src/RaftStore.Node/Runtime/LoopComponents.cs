@@ -7,7 +7,6 @@ using RaftStore.Node.Snapshots;
 using RaftStore.Node.StateMachine;
 using RaftStore.Node.Waiters;
 using RaftStore.Node.Writes;
-using RaftStore.Raft.State;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Runtime;

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Threads;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Runtime;
 

@@ -1,9 +1,6 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Reads;
 using RaftStore.Node.Snapshots;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
-using RaftStore.Raft.State;
 
 namespace RaftStore.Node.Runtime;
 

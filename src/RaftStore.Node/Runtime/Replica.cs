@@ -1,18 +1,10 @@
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Store;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Jobs;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Runtime;
 

@@ -1,8 +1,6 @@
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
 
 namespace RaftStore.Node.Runtime;
 

@@ -1,5 +1,4 @@
 using RaftStore.Node.Loop;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Snapshots;
 

@@ -1,7 +1,5 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Snapshots;
 

@@ -1,9 +1,3 @@
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Store;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
-using RaftStore.Storage;
-
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Write this state to a snapshot file.</summary>

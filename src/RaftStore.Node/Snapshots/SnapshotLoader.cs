@@ -1,8 +1,5 @@
 using RaftStore.Kv.Snapshots;
-using RaftStore.Kv.Store;
 using RaftStore.Node.Loop;
-using RaftStore.Raft;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

@@ -1,7 +1,5 @@
 using RaftStore.Kv.Snapshots;
 using RaftStore.Node.Loop;
-using RaftStore.Raft.Protocol;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

@@ -1,5 +1,3 @@
-using RaftStore.Kv.Reads;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

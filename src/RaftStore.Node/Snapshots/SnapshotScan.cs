@@ -1,5 +1,4 @@
 using RaftStore.Kv.Snapshots;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

@@ -1,8 +1,5 @@
-using RaftStore.Kv.Reads;
 using RaftStore.Node.Loop;
 using RaftStore.Node.StateMachine;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

@@ -1,5 +1,4 @@
 using RaftStore.Node.Codec;
-using RaftStore.Raft;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

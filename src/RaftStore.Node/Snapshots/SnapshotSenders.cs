@@ -1,8 +1,5 @@
 using RaftStore.Node.Codec;
 using RaftStore.Node.Loop;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

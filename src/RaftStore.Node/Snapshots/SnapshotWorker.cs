@@ -1,6 +1,4 @@
 using RaftStore.Node.Loop;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;

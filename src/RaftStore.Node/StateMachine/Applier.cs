@@ -1,11 +1,5 @@
-using RaftStore.Kv;
-using RaftStore.Kv.Store;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Writes;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.StateMachine;
 

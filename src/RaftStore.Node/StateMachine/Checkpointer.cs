@@ -1,5 +1,4 @@
 using RaftStore.Node.Loop;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.StateMachine;
 

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node.Waiters;
 
 /// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many there are. A deadline never fires early, and

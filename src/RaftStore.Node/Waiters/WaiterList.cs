@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node.Waiters;
 
 /// <summary>Waiters in order of arrival; any of them can be removed in constant time. Event loop only.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node.Waiters;
 
 /// <summary>The stages of a write.</summary>

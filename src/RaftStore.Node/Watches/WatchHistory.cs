@@ -1,6 +1,4 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 
 namespace RaftStore.Node.Watches;
 

@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Node.Watches;

@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
-
 namespace RaftStore.Node.Writes;
 
 /// <summary>Measures how long a leader's proposals take to commit. Event loop only.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Node.Writes;
 
 /// <summary>What a leader knows about an incoming forwarded command.</summary>

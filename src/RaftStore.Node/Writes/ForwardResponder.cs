@@ -1,9 +1,7 @@
 using System.Runtime.InteropServices;
-using RaftStore.Kv;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 

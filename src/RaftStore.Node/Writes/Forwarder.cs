@@ -3,8 +3,6 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
-using RaftStore.Raft.Core;
 
 namespace RaftStore.Node.Writes;
 

@@ -1,7 +1,5 @@
-using RaftStore.Kv;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 

@@ -1,7 +1,5 @@
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Writes;
 

@@ -1,8 +1,6 @@
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 

@@ -1,5 +1,4 @@
 using RaftStore.Node.Waiters;
-using RaftStore.Raft;
 
 namespace RaftStore.Node.Writes;
 

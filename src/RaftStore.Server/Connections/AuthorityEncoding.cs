@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes the host of an HTTP/2 request, without the scheme that etcd 3.4's client puts in front of it. Kestrel reads <c>:authority</c> with it, and

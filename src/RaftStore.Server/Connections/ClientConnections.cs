@@ -2,9 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using RaftStore.Cluster.Settings;
 using RaftStore.Services.Limits;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Connections;
 

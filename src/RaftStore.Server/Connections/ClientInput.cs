@@ -1,4 +1,3 @@
-using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;

@@ -6,9 +6,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
-using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Connections;
 

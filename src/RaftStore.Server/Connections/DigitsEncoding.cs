@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes digits, and turns anything else into a letter. Kestrel reads <c>Content-Length</c> with it. Otherwise Kestrel would accept a sign

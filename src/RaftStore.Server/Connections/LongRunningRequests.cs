@@ -1,5 +1,3 @@
-using RaftStore.Services.Errors;
-
 namespace RaftStore.Server.Connections;
 
 /// <summary>Keeps an eighth of an HTTP/2 connection's streams free of watches and waits for locks. Otherwise the request that would end their wait could

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Server.Connections;
 
 /// <summary>Limits connections by the number of files that the process may open. The runtime ends a process that runs out of them.</summary>

@@ -1,11 +1,9 @@
 using System.Diagnostics.Metrics;
-using RaftStore.Cluster.Settings;
 using RaftStore.Node;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Hosting;
 

@@ -1,21 +1,16 @@
-using System.Text;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Net.Http.Headers;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Audit;
-using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
-using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Locks;
 using RaftStore.Services.Members;
 using RaftStore.Services.Memory;
-using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Hosting;

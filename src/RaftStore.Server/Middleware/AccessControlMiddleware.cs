@@ -1,10 +1,7 @@
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Kv.Auth;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Audit;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Middleware;

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

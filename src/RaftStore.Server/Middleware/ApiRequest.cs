@@ -1,7 +1,5 @@
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Services.Audit;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

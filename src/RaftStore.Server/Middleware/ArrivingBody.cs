@@ -1,6 +1,4 @@
-using System.IO.Pipelines;
 using System.Net;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,5 +1,3 @@
-using RaftStore.Services.Errors;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Checks a body's length against an endpoint's limit.</summary>

@@ -1,9 +1,5 @@
-using System.Buffers;
-using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Cluster.Settings;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

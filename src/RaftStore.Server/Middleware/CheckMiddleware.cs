@@ -1,5 +1,3 @@
-using RaftStore.Services.Errors;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Middleware that either rejects a request or passes it on. It allocates nothing unless the check has to wait.</summary>

@@ -1,8 +1,3 @@
-using System.Globalization;
-using RaftStore.Cluster.Settings;
-using RaftStore.Raft;
-using RaftStore.Services.Status;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Sets the headers that every response has.</summary>

@@ -1,6 +1,3 @@
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The state that the node must be in to serve an endpoint. Each value includes the ones before it.</summary>

@@ -1,7 +1,4 @@
-using System.Globalization;
 using Microsoft.Extensions.Primitives;
-using RaftStore.Kv.Commands;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,9 +1,6 @@
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Routing.Patterns;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Connections;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

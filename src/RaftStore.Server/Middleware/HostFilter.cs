@@ -1,6 +1,5 @@
 using System.Collections.Frozen;
 using System.Net;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;

@@ -1,7 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Redirects a request with <c>redirect=true</c> to the leader. This applies to every endpoint that any node can serve for the whole

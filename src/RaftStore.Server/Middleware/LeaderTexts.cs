@@ -1,6 +1,4 @@
-using System.Globalization;
 using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
 namespace RaftStore.Server.Middleware;

@@ -1,6 +1,4 @@
-using System.Text;
 using System.Text.Unicode;
-using RaftStore.Kv.Tables;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,7 +1,3 @@
-using RaftStore.Cluster.Settings;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Responds with 503 unless the node is in the endpoint's <see cref="RequiredNodeState"/>.</summary>

@@ -1,8 +1,4 @@
-using System.Buffers;
-using System.Globalization;
-using System.Text.Json;
 using RaftStore.Contracts;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

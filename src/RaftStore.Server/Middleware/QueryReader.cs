@@ -1,5 +1,3 @@
-using RaftStore.Services.Errors;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Reads the parameters of a raw query in order, without copying: <c>name=value&amp;name&amp;name=</c>.</summary>

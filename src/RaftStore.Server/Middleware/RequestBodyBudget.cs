@@ -1,5 +1,4 @@
 using System.Net;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,8 +1,6 @@
-using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

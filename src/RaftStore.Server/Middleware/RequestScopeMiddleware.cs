@@ -1,14 +1,9 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 using RaftStore.Server.Connections;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,10 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
-using System.Globalization;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Cluster.Settings;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Middleware;
 

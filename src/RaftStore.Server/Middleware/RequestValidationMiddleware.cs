@@ -1,7 +1,5 @@
 using Microsoft.Extensions.Primitives;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Connections;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,8 +1,6 @@
-using System.IO.Pipelines;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Connections;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,6 +1,3 @@
-using System.Buffers;
-using System.Text.Json;
-
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Writes a body whose length is known in advance. A HEAD request gets only its type and length.</summary>

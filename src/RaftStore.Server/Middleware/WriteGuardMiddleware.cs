@@ -1,9 +1,4 @@
-using System.Globalization;
 using Microsoft.Extensions.Primitives;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,6 +1,5 @@
 using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Telemetry;
 

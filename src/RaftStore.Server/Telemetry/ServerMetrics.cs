@@ -1,15 +1,11 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
-using System.Text.Json;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Memory;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Telemetry;
 

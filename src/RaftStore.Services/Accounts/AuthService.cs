@@ -1,8 +1,4 @@
-using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;

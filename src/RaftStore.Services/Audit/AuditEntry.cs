@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 
 namespace RaftStore.Services.Audit;
 

@@ -3,7 +3,6 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
 using System.Threading.RateLimiting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Services.Errors;
 

@@ -3,11 +3,6 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Services.Errors;
 

@@ -1,6 +1,4 @@
 using System.Net;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Tables;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;

@@ -8,7 +8,6 @@ using System.Text.RegularExpressions;
 using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.Options;
-using RaftStore.Kv.Auth;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;

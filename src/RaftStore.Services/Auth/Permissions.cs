@@ -1,7 +1,3 @@
-using RaftStore.Cluster.Hosting;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 using RaftStore.Raft;
 using RaftStore.Services.Errors;
 

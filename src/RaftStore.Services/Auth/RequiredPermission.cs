@@ -1,5 +1,3 @@
-using RaftStore.Kv.Auth;
-
 namespace RaftStore.Services.Auth;
 
 /// <summary>What a caller must be allowed to do. Every endpoint names one.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Kv.Commands;
-
 namespace RaftStore.Services.Auth;
 
 /// <summary>What a write requires in addition to its own conditions. It works for every command.</summary>

@@ -1,7 +1,4 @@
-using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
-using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;

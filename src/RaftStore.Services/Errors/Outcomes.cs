@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Tables;
 using RaftStore.Node;
 
 namespace RaftStore.Services.Errors;

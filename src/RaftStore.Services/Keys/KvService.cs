@@ -1,12 +1,6 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
-using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;

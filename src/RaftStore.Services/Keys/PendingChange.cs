@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Errors;

@@ -1,4 +1,3 @@
-using RaftStore.Kv.Reads;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Keys;

@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Threading.RateLimiting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 

@@ -1,6 +1,3 @@
-using RaftStore.Cluster.Hosting;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;

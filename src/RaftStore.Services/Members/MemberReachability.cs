@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Messages;

@@ -1,6 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;

@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Watches;

@@ -1,10 +1,7 @@
 using RaftStore.Cluster.Faults;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
-using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
-using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;

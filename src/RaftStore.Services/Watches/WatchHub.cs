@@ -1,5 +1,3 @@
-using RaftStore.Cluster.Hosting;
-using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;

@@ -1,7 +1,3 @@
-using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Tables;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;

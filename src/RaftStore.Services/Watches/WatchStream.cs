@@ -1,9 +1,5 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;

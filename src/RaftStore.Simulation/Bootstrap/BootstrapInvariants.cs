@@ -1,9 +1,6 @@
 using RaftStore.Node.Bootstrap;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Bootstrap;
 

@@ -1,8 +1,6 @@
-using RaftStore.Raft;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
-using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Bootstrap;
 

@@ -2,7 +2,6 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;

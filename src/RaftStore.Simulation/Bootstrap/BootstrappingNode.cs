@@ -2,14 +2,10 @@ using System.Collections.Immutable;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Bootstrap;
 

@@ -1,14 +1,11 @@
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Bootstrap;
 

@@ -1,7 +1,4 @@
 using System.Buffers.Binary;
-using RaftStore.Node;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;

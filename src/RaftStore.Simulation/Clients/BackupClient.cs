@@ -1,4 +1,3 @@
-using RaftStore.Node;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Storage.Snapshots;

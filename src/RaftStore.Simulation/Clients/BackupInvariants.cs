@@ -1,13 +1,8 @@
-using System.Text;
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
-using RaftStore.Node.Recovery;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Clients;
 

@@ -1,5 +1,3 @@
-using System.Text;
-using RaftStore.Kv;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;

@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;

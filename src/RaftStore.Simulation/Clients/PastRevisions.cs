@@ -1,7 +1,4 @@
 using System.Runtime.InteropServices;
-using System.Text;
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Tracing;
 

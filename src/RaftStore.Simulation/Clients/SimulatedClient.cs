@@ -1,7 +1,3 @@
-using System.Text;
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
-using RaftStore.Node;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;

@@ -1,6 +1,3 @@
-using System.Text;
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Node.Watches;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;

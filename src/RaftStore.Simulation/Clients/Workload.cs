@@ -1,6 +1,3 @@
-using System.Globalization;
-using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;

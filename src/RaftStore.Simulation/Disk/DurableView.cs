@@ -1,5 +1,3 @@
-using RaftStore.Storage.Files;
-
 namespace RaftStore.Simulation.Disk;
 
 /// <summary>Shows what the worst possible power cut would leave now, without copying anything. Read-only, and valid until the disk is next used.</summary>

@@ -1,6 +1,5 @@
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
-using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Disk;
 

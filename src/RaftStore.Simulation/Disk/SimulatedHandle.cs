@@ -1,5 +1,3 @@
-using RaftStore.Storage.Files;
-
 namespace RaftStore.Simulation.Disk;
 
 /// <summary>A simulated file that a program has open.</summary>

@@ -1,11 +1,9 @@
-using RaftStore.Raft;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Faults;
 

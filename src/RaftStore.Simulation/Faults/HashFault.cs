@@ -1,10 +1,5 @@
-using System.Globalization;
-using RaftStore.Kv;
-using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Network;

@@ -1,10 +1,6 @@
 using System.Collections.Immutable;
-using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Runtime;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;

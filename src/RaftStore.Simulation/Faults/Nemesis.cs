@@ -1,4 +1,3 @@
-using RaftStore.Raft;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 

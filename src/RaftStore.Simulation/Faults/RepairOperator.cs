@@ -2,7 +2,6 @@ using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Faults;
 

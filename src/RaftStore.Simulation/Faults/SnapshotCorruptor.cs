@@ -1,17 +1,12 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.Text;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
-using RaftStore.Raft;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Invariants;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Faults;
 

@@ -1,7 +1,4 @@
-using System.Text;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
-using RaftStore.Node;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;

@@ -1,18 +1,13 @@
-using RaftStore.Node;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Reads;
-using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Writes;
-using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Log;
 using RaftStore.Raft.Replication;
 using RaftStore.Raft.State;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 

@@ -1,15 +1,8 @@
-using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using RaftStore.Node;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
-using RaftStore.Node.Recovery;
-using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;

@@ -1,9 +1,4 @@
-using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;

@@ -1,9 +1,7 @@
 using System.Buffers.Binary;
-using System.Globalization;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Invariants;
 

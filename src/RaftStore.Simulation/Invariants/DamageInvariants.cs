@@ -1,13 +1,8 @@
-using RaftStore.Node.Recovery;
-using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 

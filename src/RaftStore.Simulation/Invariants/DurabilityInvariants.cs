@@ -1,14 +1,9 @@
-using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 

@@ -1,9 +1,6 @@
-using RaftStore.Raft;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
-using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 

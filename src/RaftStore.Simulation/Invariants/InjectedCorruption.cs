@@ -1,7 +1,4 @@
-using System.Text;
-using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 

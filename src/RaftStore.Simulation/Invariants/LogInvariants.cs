@@ -1,6 +1,4 @@
-using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Log;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 

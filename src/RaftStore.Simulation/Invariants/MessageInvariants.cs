@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;

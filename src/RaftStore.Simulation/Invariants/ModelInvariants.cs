@@ -1,10 +1,6 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;
 

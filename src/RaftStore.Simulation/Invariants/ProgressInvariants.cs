@@ -1,4 +1,3 @@
-using RaftStore.Raft;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Replication;
 using RaftStore.Simulation.Machines;

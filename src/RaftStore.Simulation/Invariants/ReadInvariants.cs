@@ -1,7 +1,4 @@
 using System.Collections.Immutable;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;

@@ -1,11 +1,7 @@
-using RaftStore.Node.Recovery;
-using RaftStore.Raft;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 

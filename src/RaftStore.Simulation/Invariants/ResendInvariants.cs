@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 

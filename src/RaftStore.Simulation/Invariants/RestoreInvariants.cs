@@ -1,14 +1,8 @@
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
-using RaftStore.Node.Recovery;
-using RaftStore.Raft;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
-using RaftStore.Storage.Files;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 

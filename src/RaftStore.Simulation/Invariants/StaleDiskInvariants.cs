@@ -1,16 +1,9 @@
-using RaftStore.Node;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
-using RaftStore.Raft.Protocol;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Invariants;
 

@@ -1,5 +1,4 @@
 using RaftStore.Simulation.Time;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Machines;
 

@@ -1,13 +1,7 @@
-using RaftStore.Node;
-using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Machines;
 

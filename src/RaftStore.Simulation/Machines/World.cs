@@ -1,12 +1,6 @@
-using System.Globalization;
-using RaftStore.Node;
-using RaftStore.Node.Recovery;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Storage;
 
 namespace RaftStore.Simulation.Machines;
 

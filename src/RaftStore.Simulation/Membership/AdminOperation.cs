@@ -1,6 +1,3 @@
-using RaftStore.Node;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Membership;

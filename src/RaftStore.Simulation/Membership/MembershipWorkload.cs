@@ -1,6 +1,4 @@
 using RaftStore.Node.Bootstrap;
-using RaftStore.Raft;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;

@@ -1,6 +1,4 @@
-using RaftStore.Raft;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;

@@ -1,5 +1,3 @@
-using System.Text;
-using RaftStore.Kv;
 using RaftStore.Node.Watches;
 
 namespace RaftStore.Simulation.Model;

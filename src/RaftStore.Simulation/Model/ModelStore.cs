@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;

@@ -1,5 +1,3 @@
-using System.Text;
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Simulation.Clients;
 

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Simulation.Network;
 
 /// <summary>Directions that are blocked while this partition exists. Several partitions may block the same direction.</summary>

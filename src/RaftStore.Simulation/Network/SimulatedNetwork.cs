@@ -1,6 +1,3 @@
-using RaftStore.Node;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Network;

@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-
 namespace RaftStore.Simulation.Tracing;
 
 /// <summary>Turns the names of the code into words that people read in a trace.</summary>

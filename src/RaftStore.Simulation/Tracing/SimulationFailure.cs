@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using RaftStore.Raft;
 
 namespace RaftStore.Simulation.Tracing;
 

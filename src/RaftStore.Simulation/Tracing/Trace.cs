@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tracing;

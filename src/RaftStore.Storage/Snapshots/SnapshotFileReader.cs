@@ -1,7 +1,5 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.Security.Cryptography;
-using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 

@@ -1,8 +1,5 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.Globalization;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;

@@ -1,4 +1,3 @@
-using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-using RaftStore.Raft;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;

@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Storage.Wal;
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using RaftStore.Raft;
 
 namespace RaftStore.Storage.Wal;
 

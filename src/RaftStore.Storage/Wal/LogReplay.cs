@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Replays the records of a log in order, in memory: the result is the log.</summary>

@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 

@@ -1,7 +1,3 @@
-using System.Buffers.Binary;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-
 namespace RaftStore.Storage.Wal;
 
 /// <summary>An intact record.</summary>

@@ -1,6 +1,3 @@
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-
 namespace RaftStore.Storage.Wal;
 
 /// <summary>The result of recovering the log at startup.</summary>

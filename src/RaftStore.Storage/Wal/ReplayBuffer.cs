@@ -1,5 +1,3 @@
-using RaftStore.Raft;
-
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Delivers committed entries piece by piece while a log is read, so that only entries that may still be truncated stay in memory.</summary>

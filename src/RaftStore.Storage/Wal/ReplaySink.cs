@@ -1,5 +1,3 @@
-using RaftStore.Raft.Log;
-
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Receives the log while it is read at startup, so that the whole log never has to be in memory.</summary>

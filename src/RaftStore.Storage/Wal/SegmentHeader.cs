@@ -1,7 +1,3 @@
-using System.Buffers.Binary;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
-
 namespace RaftStore.Storage.Wal;
 
 /// <summary>The header of a segment that has been started. A file without a valid header for its own sequence number is a spare.</summary>

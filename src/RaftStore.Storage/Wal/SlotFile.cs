@@ -1,6 +1,3 @@
-using System.Buffers.Binary;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;

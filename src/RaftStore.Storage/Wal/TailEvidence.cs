@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Storage.Wal;
 
 /// <summary>What is found after the point where the chain of records stops.</summary>

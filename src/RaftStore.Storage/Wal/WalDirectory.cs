@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Raft;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;

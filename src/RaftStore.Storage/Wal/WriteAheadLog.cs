@@ -1,6 +1,4 @@
 using System.Runtime.ExceptionServices;
-using RaftStore.Raft;
-using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 

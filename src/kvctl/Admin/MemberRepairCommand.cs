@@ -1,5 +1,3 @@
-using System.CommandLine;
-using System.Globalization;
 using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;

@@ -1,6 +1,4 @@
-using System.CommandLine;
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

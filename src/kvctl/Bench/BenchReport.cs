@@ -1,7 +1,4 @@
-using System.Globalization;
 using System.Reflection;
-using System.Runtime.InteropServices;
-using System.Text.Json;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Bench;

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Kvctl.Bench;
 
 /// <summary>A read or a write of one key.</summary>

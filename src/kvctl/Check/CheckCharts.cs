@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using RaftStore.Verification.Operations;
 using RaftStore.Verification.Pages;
 

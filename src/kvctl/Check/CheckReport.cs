@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
 using RaftStore.Verification.Coordination;

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Keys;

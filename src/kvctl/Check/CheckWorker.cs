@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;

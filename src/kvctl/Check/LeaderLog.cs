@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>One leader's term.</summary>

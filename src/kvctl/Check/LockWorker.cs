@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text.Json;
 using RaftStore.Verification.Coordination;
 using static System.FormattableString;
 

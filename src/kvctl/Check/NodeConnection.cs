@@ -1,10 +1,7 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Security;
-using System.Text;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftStore.Contracts;
 using RaftStore.Verification.Operations;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Check;

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using RaftStore.Client;
 using RaftStore.Verification.Operations;
 using Operation = RaftStore.Verification.Operations.Operation;

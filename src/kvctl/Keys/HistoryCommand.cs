@@ -1,7 +1,4 @@
-using System.CommandLine;
-using System.Globalization;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;

@@ -1,6 +1,3 @@
-using System.CommandLine;
-using System.Globalization;
-using System.Text;
 using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

@@ -1,6 +1,4 @@
-using System.CommandLine;
 using System.CommandLine.Parsing;
-using System.Runtime.InteropServices;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 

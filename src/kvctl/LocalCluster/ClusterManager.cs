@@ -1,9 +1,6 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
-using System.Text.Json;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 

@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Text;
 using Grpc.Net.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

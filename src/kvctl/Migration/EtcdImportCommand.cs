@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using RaftStore.Etcd;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

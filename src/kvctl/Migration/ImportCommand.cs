@@ -1,6 +1,3 @@
-using System.CommandLine;
-using System.Text;
-using System.Text.Json;
 using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

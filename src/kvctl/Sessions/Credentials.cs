@@ -1,6 +1,4 @@
-using System.CommandLine;
 using System.Net.Http.Headers;
-using System.Text;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;

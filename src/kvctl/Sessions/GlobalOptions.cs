@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Net.Security;
 using RaftStore.Client;
 using RaftStore.Kvctl.Terminal;

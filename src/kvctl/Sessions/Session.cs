@@ -1,7 +1,5 @@
-using System.CommandLine;
 using System.Net.Http.Headers;
 using System.Net.Security;
-using System.Text;
 using RaftStore.Client;
 using RaftStore.Kvctl.Terminal;
 

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Snapshots;

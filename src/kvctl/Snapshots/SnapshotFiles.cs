@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-using System.Text.Json;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Bootstrap;

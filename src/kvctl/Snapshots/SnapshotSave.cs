@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

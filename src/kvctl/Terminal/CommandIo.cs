@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>The standard streams and the environment of a command. Tests replace them.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>The size of the terminal. On Linux it avoids <see cref="Console.WindowWidth"/>, which also switches the terminal's keypad mode.</summary>

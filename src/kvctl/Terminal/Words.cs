@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>Word wrapping and plurals.</summary>

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Kv.Commands.Transactions;
 
 /// <summary>The operations of one branch of a transaction, in order. Each sees what those before it wrote.</summary>

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftStore.Kv.Commands.Transactions;
 
 /// <summary>Comparisons, and two lists of operations: one is executed if all comparisons hold, the other if not. Everything happens in one revision, or nothing

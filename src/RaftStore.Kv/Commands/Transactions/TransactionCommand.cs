@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;

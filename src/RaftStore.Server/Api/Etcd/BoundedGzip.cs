@@ -1,6 +1,5 @@
 using System.IO.Compression;
 using Grpc.Net.Compression;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Numerics;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;

@@ -1,12 +1,6 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
 using RaftStore.Services.Accounts;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

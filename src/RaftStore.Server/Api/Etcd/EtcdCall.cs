@@ -1,5 +1,3 @@
-using RaftStore.Services.Auth;
-
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>The context of one call of etcd's API, through gRPC or JSON.</summary>

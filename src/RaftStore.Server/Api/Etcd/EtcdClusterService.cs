@@ -1,10 +1,6 @@
-using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Services.Keys;
 using RaftStore.Services.Members;
-using RaftStore.Services.Status;
 using EtcdMember = RaftStore.Etcd.Member;
 using Member = RaftStore.Raft.Membership.Member;
 

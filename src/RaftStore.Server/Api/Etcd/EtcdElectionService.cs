@@ -2,7 +2,6 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

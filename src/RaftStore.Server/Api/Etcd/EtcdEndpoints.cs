@@ -4,9 +4,6 @@ using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Server.Api.Etcd.Backups;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Keys;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

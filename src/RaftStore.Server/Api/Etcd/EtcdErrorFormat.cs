@@ -1,10 +1,6 @@
-using System.Buffers;
-using System.Globalization;
-using System.Text.Json;
 using Grpc.Core;
 using Microsoft.AspNetCore.WebUtilities;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 

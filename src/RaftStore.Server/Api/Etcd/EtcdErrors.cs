@@ -1,7 +1,4 @@
 using Grpc.Core;
-using RaftStore.Kv.Auth;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -63,7 +60,8 @@ internal static class EtcdErrors
     public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
 
     /// <summary>The error for a caller without permission for a key.</summary>
-    public static RpcException Of(AccessDeniedException denied) =>
+    public static RpcException Of(AccessDeniedException denied)
+        =>
         Of(denied.IsAuthenticated ? Permissions.Refuse(isAuthenticated: true) : Permissions.LoginEnded());
 
     /// <summary>Maps an error of the services.</summary>

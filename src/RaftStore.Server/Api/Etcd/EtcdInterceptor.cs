@@ -1,8 +1,5 @@
-using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,16 +1,9 @@
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,16 +1,7 @@
 using System.Threading.Channels;
 using Grpc.Core;
-using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,5 +1,4 @@
 using RaftStore.Etcd;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

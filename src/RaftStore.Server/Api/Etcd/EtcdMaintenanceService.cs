@@ -1,22 +1,14 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Members;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,6 +1,5 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

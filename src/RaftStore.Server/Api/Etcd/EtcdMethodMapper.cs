@@ -1,11 +1,8 @@
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 

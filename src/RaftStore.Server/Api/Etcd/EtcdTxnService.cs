@@ -1,10 +1,6 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
-using RaftStore.Kv.Reads;
-using RaftStore.Services.Keys;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,16 +1,9 @@
 using System.IO.Hashing;
-using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Node.Watches;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
-using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;

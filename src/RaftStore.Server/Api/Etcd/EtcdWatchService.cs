@@ -1,8 +1,5 @@
 using Grpc.Core;
-using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
-using RaftStore.Services.Keys;
-using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;

@@ -1,14 +1,7 @@
-using System.Buffers;
-using System.IO.Pipelines;
-using System.Text;
-using System.Text.Json;
 using DotNext.Buffers;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Kv.Auth;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,9 +1,7 @@
-using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Etcd;
 

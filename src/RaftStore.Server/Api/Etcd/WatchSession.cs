@@ -1,12 +1,8 @@
 using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
-using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;

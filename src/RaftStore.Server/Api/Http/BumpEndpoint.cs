@@ -1,7 +1,5 @@
 using RaftStore.Contracts;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,17 +1,9 @@
-using System.Globalization;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 using RaftStore.Services.Memory;
-using RaftStore.Services.Status;
 using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Server.Api.Http;

@@ -2,8 +2,6 @@ using RaftStore.Cluster.Faults;
 using RaftStore.Contracts;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 

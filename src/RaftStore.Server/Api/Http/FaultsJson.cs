@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using RaftStore.Cluster.Faults;
 using RaftStore.Contracts;
 using RaftStore.Node;
-using RaftStore.Services.Errors;
 using PeerFault = RaftStore.Cluster.Faults.PeerFault;
 
 namespace RaftStore.Server.Api.Http;

@@ -1,9 +1,5 @@
-using System.Text;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 

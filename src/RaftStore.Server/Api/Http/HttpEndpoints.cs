@@ -1,4 +1,3 @@
-using System.Text.Json;
 using RaftStore.Contracts;
 using RaftStore.Server.Api.Http.Auth;
 using RaftStore.Server.Api.Http.Leases;
@@ -6,8 +5,6 @@ using RaftStore.Server.Api.Http.Locks;
 using RaftStore.Server.Api.Http.Transactions;
 using RaftStore.Server.Api.Http.Watches;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

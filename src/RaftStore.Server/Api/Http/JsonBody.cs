@@ -1,12 +1,9 @@
-using System.Buffers;
 using System.Buffers.Text;
 using System.Runtime.InteropServices;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using RaftStore.Contracts;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

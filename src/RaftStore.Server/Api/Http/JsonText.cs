@@ -1,6 +1,4 @@
-using System.Buffers;
 using System.Buffers.Text;
-using System.IO.Pipelines;
 using System.Text.Encodings.Web;
 using RaftStore.Server.Middleware;
 

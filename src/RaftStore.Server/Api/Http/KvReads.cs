@@ -1,14 +1,8 @@
-using System.Buffers;
-using System.Globalization;
-using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Node;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

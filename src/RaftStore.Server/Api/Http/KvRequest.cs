@@ -1,8 +1,5 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,9 +1,6 @@
-using System.Globalization;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,14 +1,8 @@
-using System.Buffers;
-using System.Globalization;
-using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using System.Text.Unicode;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

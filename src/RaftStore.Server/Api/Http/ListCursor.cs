@@ -3,10 +3,8 @@ using System.Buffers.Text;
 using System.IO.Hashing;
 using System.Security.Cryptography;
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
 using RaftStore.Raft.Log;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,10 +1,7 @@
 using RaftStore.Contracts;
 using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 using RaftStore.Services.Members;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,10 +1,6 @@
-using System.Globalization;
-using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
 using RaftStore.Node.Bootstrap;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Services.Errors;
 using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Http;

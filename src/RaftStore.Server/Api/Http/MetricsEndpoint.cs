@@ -1,7 +1,5 @@
-using System.Text;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,5 +1,4 @@
 using System.Net.Mime;
-using System.Text;
 using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Mvc.Abstractions;
 using Microsoft.AspNetCore.Mvc.ApiExplorer;
@@ -9,8 +8,6 @@ using Microsoft.AspNetCore.Routing.Patterns;
 using Microsoft.OpenApi;
 using RaftStore.Contracts;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 

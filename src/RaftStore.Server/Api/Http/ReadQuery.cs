@@ -1,5 +1,4 @@
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

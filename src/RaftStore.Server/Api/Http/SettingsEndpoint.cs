@@ -1,8 +1,5 @@
-using System.Text.Json;
 using RaftStore.Kv;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http;
 

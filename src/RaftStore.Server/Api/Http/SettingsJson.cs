@@ -1,8 +1,5 @@
-using System.Globalization;
-using System.Text.Json;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

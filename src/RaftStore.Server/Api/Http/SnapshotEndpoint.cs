@@ -1,14 +1,9 @@
-using System.Buffers;
-using System.Globalization;
-using System.IO.Pipelines;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftStore.Node;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Backup;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Http;

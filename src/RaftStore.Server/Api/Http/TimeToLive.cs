@@ -1,6 +1,4 @@
 using RaftStore.Contracts;
-using RaftStore.Kv.Tables;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,8 +1,4 @@
-using System.Text;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Api.Http;
 

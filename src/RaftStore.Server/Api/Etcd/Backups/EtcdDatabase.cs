@@ -1,10 +1,6 @@
-using System.Buffers;
 using System.Buffers.Binary;
-using System.Text;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 using Row = (byte[] Key, byte[] Value);
 
 namespace RaftStore.Server.Api.Etcd.Backups;

@@ -1,11 +1,8 @@
-using System.Buffers;
 using System.Security.Cryptography;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Node;
 using RaftStore.Services.Backup;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Etcd.Backups;

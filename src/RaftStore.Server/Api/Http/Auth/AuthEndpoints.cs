@@ -1,11 +1,6 @@
 using RaftStore.Contracts;
-using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Accounts;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
 

@@ -1,11 +1,8 @@
 using System.Buffers.Text;
-using System.Text;
 using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 using RaftStore.Services.Accounts;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Auth;
 

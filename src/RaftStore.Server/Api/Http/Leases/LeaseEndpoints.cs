@@ -1,17 +1,8 @@
-using System.Buffers;
-using System.Globalization;
-using System.IO.Pipelines;
-using System.Text;
 using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
 
 namespace RaftStore.Server.Api.Http.Leases;

@@ -1,12 +1,5 @@
-using System.Globalization;
-using System.Text;
 using RaftStore.Contracts;
-using RaftStore.Kv.Commands;
-using RaftStore.Kv.Tables;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 using RaftStore.Services.Locks;
 
 namespace RaftStore.Server.Api.Http.Locks;

@@ -1,11 +1,8 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands.Transactions;
-using RaftStore.Kv.Reads;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

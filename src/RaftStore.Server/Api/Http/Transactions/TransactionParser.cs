@@ -1,11 +1,6 @@
-using System.Globalization;
-using System.Text;
-using System.Text.Json;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Kv.Commands.Transactions;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

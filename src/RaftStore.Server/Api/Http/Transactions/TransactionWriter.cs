@@ -1,9 +1,6 @@
-using System.Buffers;
-using System.IO.Pipelines;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Reads;
 using RaftStore.Server.Middleware;
 using KvItem = RaftStore.Kv.KvItem;
 

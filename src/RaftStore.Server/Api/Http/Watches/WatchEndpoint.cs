@@ -1,12 +1,8 @@
-using System.Globalization;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;

@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.IO.Pipelines;
 using DotNext.Buffers;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;

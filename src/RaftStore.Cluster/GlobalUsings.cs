@@ -1,0 +1,4 @@
+global using RaftStore.Node.Bootstrap;
+global using RaftStore.Node.Handshakes;
+global using RaftStore.Raft;
+global using RaftStore.Raft.Membership;

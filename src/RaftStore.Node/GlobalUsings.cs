@@ -1,0 +1,14 @@
+global using System.Collections.Immutable;
+global using RaftStore.Kv;
+global using RaftStore.Kv.Commands;
+global using RaftStore.Kv.Reads;
+global using RaftStore.Kv.Store;
+global using RaftStore.Raft;
+global using RaftStore.Raft.Core;
+global using RaftStore.Raft.Log;
+global using RaftStore.Raft.Membership;
+global using RaftStore.Raft.Protocol;
+global using RaftStore.Raft.State;
+global using RaftStore.Storage;
+global using RaftStore.Storage.Files;
+global using RaftStore.Storage.Wal;

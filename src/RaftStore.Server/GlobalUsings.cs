@@ -1,0 +1,15 @@
+global using System.Buffers;
+global using System.Globalization;
+global using System.IO.Pipelines;
+global using System.Text;
+global using System.Text.Json;
+global using RaftStore.Cluster.Settings;
+global using RaftStore.Kv.Auth;
+global using RaftStore.Kv.Commands;
+global using RaftStore.Kv.Reads;
+global using RaftStore.Kv.Tables;
+global using RaftStore.Raft;
+global using RaftStore.Services.Auth;
+global using RaftStore.Services.Errors;
+global using RaftStore.Services.Keys;
+global using RaftStore.Services.Status;

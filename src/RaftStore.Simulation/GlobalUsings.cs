@@ -1,0 +1,13 @@
+global using System.Globalization;
+global using System.Text;
+global using RaftStore.Kv;
+global using RaftStore.Kv.Reads;
+global using RaftStore.Node;
+global using RaftStore.Node.Recovery;
+global using RaftStore.Raft;
+global using RaftStore.Raft.Log;
+global using RaftStore.Raft.Membership;
+global using RaftStore.Raft.Protocol;
+global using RaftStore.Storage;
+global using RaftStore.Storage.Files;
+global using RaftStore.Storage.Wal;

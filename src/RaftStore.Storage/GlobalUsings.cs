@@ -1,0 +1,3 @@
+global using System.Buffers.Binary;
+global using RaftStore.Raft;
+global using RaftStore.Raft.Log;
