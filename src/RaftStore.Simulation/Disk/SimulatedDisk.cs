@@ -1,4 +1,3 @@
-using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Disk;

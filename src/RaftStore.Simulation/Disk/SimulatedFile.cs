@@ -1,5 +1,4 @@
 using System.Numerics;
-using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Disk;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using RaftStore.Node.Codec;
-using RaftStore.Node.Runtime;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;

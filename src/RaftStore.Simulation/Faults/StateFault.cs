@@ -1,4 +1,3 @@
-using RaftStore.Kv.Mvcc;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;

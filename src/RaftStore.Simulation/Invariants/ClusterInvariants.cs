@@ -1,9 +1,6 @@
-using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 

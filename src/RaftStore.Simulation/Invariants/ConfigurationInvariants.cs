@@ -1,5 +1,4 @@
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 

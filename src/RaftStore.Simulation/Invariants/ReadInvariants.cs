@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using RaftStore.Raft.Roles;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 

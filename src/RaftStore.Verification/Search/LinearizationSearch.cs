@@ -1,5 +1,4 @@
 using RaftStore.Verification.Keys;
-using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Search;
 

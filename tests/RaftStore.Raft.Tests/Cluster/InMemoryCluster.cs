@@ -3,7 +3,6 @@ using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
-using RaftStore.Raft.Roles;
 using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Tests.Cluster;

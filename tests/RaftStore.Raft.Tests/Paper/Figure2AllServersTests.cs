@@ -1,5 +1,4 @@
 using RaftStore.Raft.Protocol;
-using RaftStore.Raft.Roles;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 

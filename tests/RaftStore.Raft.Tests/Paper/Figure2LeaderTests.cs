@@ -1,6 +1,5 @@
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
-using RaftStore.Raft.Roles;
 using RaftStore.Raft.Tests.Cluster;
 using static RaftStore.Raft.Tests.Cluster.Driver;
 

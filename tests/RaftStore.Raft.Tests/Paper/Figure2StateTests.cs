@@ -1,5 +1,4 @@
 using RaftStore.Raft.Core;
-using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.State;
 using RaftStore.Raft.Tests.Cluster;

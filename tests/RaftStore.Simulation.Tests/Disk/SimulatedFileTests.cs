@@ -1,5 +1,4 @@
 using RaftStore.Simulation.Disk;
-using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tests.Disk;
