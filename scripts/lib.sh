@@ -57,6 +57,7 @@ with_test_total() {
     done
   fi
 
+  ((code == 0 || passed < executed)) || echo "The run failed, although no test did: see the output above."
   echo "$passed passed, $((executed - passed)) failed, $((total - executed)) skipped"
   ((code == 0 && passed > 0 && passed == executed))
 }
