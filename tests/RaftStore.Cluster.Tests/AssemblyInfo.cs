@@ -5,7 +5,7 @@ using Xunit.v3;
 // collection "Exclusive" runs after all others.
 [assembly: Parallelization(MaxThreads = 3)]
 
-// Linux only, like the server.
+// These tests use the signals and tools of Linux.
 [assembly: SupportedOSPlatform("linux")]
 
 // Every test starts real processes.

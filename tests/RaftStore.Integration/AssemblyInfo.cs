@@ -5,5 +5,5 @@ using Xunit.v3;
 // One test at a time: some measure processor time and memory.
 [assembly: Parallelization(Mode = ParallelMode.None)]
 
-// Linux only, like the server.
+// These tests use the signals and tools of Linux.
 [assembly: SupportedOSPlatform("linux")]
