@@ -31,7 +31,7 @@ internal readonly struct Attempt
     /// <summary>Whether this client gave up waiting.</summary>
     public bool TimedOut { get; }
 
-    /// <summary>What went wrong, to follow the endpoint in a sentence.</summary>
+    /// <summary>Describes the failure. In an error message, the text follows the endpoint's address.</summary>
     public string Describe()
     {
         if (!MayHaveBeenSent)

@@ -22,13 +22,13 @@ public enum ComparisonOperator
     /// <summary>Both are equal.</summary>
     Equal,
 
-    /// <summary>They differ.</summary>
+    /// <summary>The stored value differs from the given one.</summary>
     NotEqual,
 
-    /// <summary>What the store has is smaller than the given value.</summary>
+    /// <summary>The stored value is less than the given one.</summary>
     Less,
 
-    /// <summary>What the store has is greater than the given value.</summary>
+    /// <summary>The stored value is greater than the given one.</summary>
     Greater,
 }
 

@@ -95,6 +95,6 @@ public sealed class Lease
     /// <summary>How long it still lives, if the response says so.</summary>
     public TimeSpan? Remaining { get; init; }
 
-    /// <summary>Its keys, in byte order, if they were asked for.</summary>
+    /// <summary>The lease's keys, in byte order; null unless they were requested.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>>? Keys { get; init; }
 }

@@ -10,7 +10,7 @@ public sealed class TransactionResult
     /// <summary>The store's revision after the transaction. If it changed nothing, it made no revision.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>What each operation of that list did, in the same order.</summary>
+    /// <summary>The result of each operation of the branch that ran, in order.</summary>
     public required IReadOnlyList<OperationResult> Operations { get; init; }
 
     internal static TransactionResult Of(TransactionResponse response) => new()

@@ -3,13 +3,13 @@ namespace RaftStore.Client;
 /// <summary>What happened to a key.</summary>
 public enum KeyChangeKind
 {
-    /// <summary>It was written.</summary>
+    /// <summary>The key was written.</summary>
     Put,
 
-    /// <summary>It was deleted.</summary>
+    /// <summary>The key was deleted.</summary>
     Delete,
 
-    /// <summary>It was deleted because its lease ended.</summary>
+    /// <summary>The key was deleted because its lease ended.</summary>
     Expire,
 }
 
@@ -35,7 +35,7 @@ public sealed class WatchUpdate
     /// <summary>The revision.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>Its changes, in the order of their operations.</summary>
+    /// <summary>The revision's changes, in the order of their operations.</summary>
     public required IReadOnlyList<KeyChange> Changes { get; init; }
 }
 

@@ -17,7 +17,7 @@ public sealed record ErrorLine(ProblemResponse Error);
 /// <summary>The values of <see cref="ProblemResponse.Type"/> that clients act on. <c>docs/http-api.md</c> lists all.</summary>
 public static class ErrorTypes
 {
-    /// <summary>What every type begins with.</summary>
+    /// <summary>The prefix of every error type.</summary>
     public const string Prefix = "urn:raftstore:error:";
 
     /// <summary>404: the lease does not exist, or has expired.</summary>

@@ -25,7 +25,7 @@ public enum BootstrapPhase
 /// joined, including itself.</param>
 public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
 {
-    /// <summary>The number with which a joining node's directory claimed its id; 0 for a initial member.</summary>
+    /// <summary>The number with which a joining node's directory claimed its id; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 }
 

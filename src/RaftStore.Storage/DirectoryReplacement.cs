@@ -58,7 +58,7 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>Where the old contents are kept after that cluster has replaced them.</summary>
+    /// <summary>The directory that keeps the old data after the cluster <paramref name="replacement"/> has replaced it.</summary>
     internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
 
     // The quarantine marker describes the old state, so it is archived first. If it is already gone, this exchange was resumed.

@@ -44,7 +44,7 @@ internal sealed class LeaderChangeFilter(NodeId leader, long term)
 /// <summary>What to report about the leader.</summary>
 internal enum LeaderChange
 {
-    /// <summary>Nothing new.</summary>
+    /// <summary>There is no change to report.</summary>
     None,
 
     /// <summary>There is a new leader, or the same one leads in a new term.</summary>

@@ -22,7 +22,7 @@ internal enum NodePhase
     /// <summary>The cluster is formed and the node takes part in it.</summary>
     Running,
 
-    /// <summary>It is shutting down.</summary>
+    /// <summary>The node is shutting down.</summary>
     Stopping,
 }
 

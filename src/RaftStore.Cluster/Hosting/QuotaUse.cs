@@ -11,7 +11,7 @@ internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool I
     /// <summary>How much of the quota is used.</summary>
     public double Percent => UsedBytes * 100.0 / LimitBytes;
 
-    /// <summary>True if it is time to warn.</summary>
+    /// <summary>True if at least 90 % of the quota is used.</summary>
     public bool IsNearlyFull => Percent >= 90;
 
     /// <summary>True if puts are refused, or soon will be.</summary>

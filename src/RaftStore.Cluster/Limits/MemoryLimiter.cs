@@ -146,7 +146,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>Reserved memory. Disposing of the permit releases it.</summary>
     internal sealed class Permit(MemoryLimiter limiter, object owner, long bytes, bool isLarge) : IDisposable
     {
-        /// <summary>Its size in bytes.</summary>
+        /// <summary>The permit's size in bytes.</summary>
         public long Bytes { get; private set; } = bytes;
 
         /// <summary>Releases all but this many bytes.</summary>

@@ -41,7 +41,7 @@ internal sealed record DiscoverTarget(string Name, int Port, IPEndPoint? Server)
     /// <summary>The text that it was parsed from.</summary>
     public override string ToString() => $"{Scheme}{Name}:{Port}{(Server is null ? "" : $"?{ServerParameter}{Server}")}";
 
-    /// <summary>Whether it is a valid DNS name (RFC 1035, section 2.3.4).</summary>
+    /// <summary>True if the host is a valid DNS name (RFC 1035, section 2.3.4).</summary>
     private static bool IsName(string host) =>
         host.Length is > 0 and <= 253 && Ascii.IsValid(host) && host.TrimEnd('.').Split('.').All(label => label.Length is >= 1 and <= 63);
 }

@@ -14,7 +14,7 @@ internal readonly record struct HostPort(string Host, int Port)
     /// <summary>True if only this machine can reach it.</summary>
     public bool IsLoopback => IsLocalhost || (Address is { } address && IPAddress.IsLoopback(address));
 
-    /// <summary>True if it means every address of this machine.</summary>
+    /// <summary>True if the host is a wildcard address, such as 0.0.0.0.</summary>
     public bool IsEveryAddress => Address is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
     /// <summary>True if a socket can be bound to it without a DNS lookup.</summary>

@@ -152,7 +152,7 @@ internal sealed class PeerTlsStream : IDisposable
         _heldSent = 0;
     }
 
-    /// <summary>Nothing arrived in time.</summary>
+    /// <summary>Thrown when the peer sends nothing before the read times out.</summary>
     private sealed class SilenceException() : IOException("the other side sent nothing in time");
 
     /// <summary>The encrypted side of the stream.</summary>

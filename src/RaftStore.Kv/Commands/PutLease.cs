@@ -100,6 +100,6 @@ internal enum PutLeaseKind
     /// <summary>A new lease for this key alone.</summary>
     New = 2,
 
-    /// <summary>The one that it has.</summary>
+    /// <summary>The key keeps its current lease (etcd's <c>ignore_lease</c>).</summary>
     Kept = 3,
 }

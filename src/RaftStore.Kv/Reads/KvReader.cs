@@ -183,7 +183,7 @@ public sealed class KvReader : IDisposable
 
     internal void NoteProgress() => _hasProgress = true;
 
-    /// <summary>True if it has read since the last call.</summary>
+    /// <summary>True if this reader has read anything since the last call.</summary>
     internal bool TakeProgress()
     {
         (bool had, _hasProgress) = (_hasProgress, false);

@@ -56,7 +56,7 @@ public sealed class KvView
     /// <summary>What counts towards the quota, in bytes: keys and values, also old ones, leases, locks and remembered results.</summary>
     public long UsedBytes { get; }
 
-    /// <summary>The part of <see cref="UsedBytes"/> that cannot be dropped to admit a put: all but history, since rules version 3.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, that is everything except history.</summary>
     public long LiveBytes { get; }
 
     /// <summary>What history counts towards <see cref="KvLimits.MaxHistoryBytes"/>, in bytes.</summary>

@@ -217,7 +217,7 @@ internal sealed class RememberedResult
     /// <summary>The entry that executed it.</summary>
     internal long Index => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(16));
 
-    /// <summary>That entry's cluster time.</summary>
+    /// <summary>The cluster time of the entry that produced the result.</summary>
     internal long TimeMs => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(24));
 
     private Span<byte> EncodedResult => Record.AsSpan(HeaderBytes + Record[32]);

@@ -9,7 +9,7 @@ internal sealed class LogState
     /// <summary>Caps the shortfall that one large value can cause, so that it does not block many small writes for long.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
-    /// <summary>A snapshot is due once the log has room for only this many more segments. Writes need them while the snapshot is written.</summary>
+    /// <summary>A snapshot is due once the log has capacity for only this many more segments. Writes need them while the snapshot is written.</summary>
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;

@@ -33,7 +33,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         _requests.Add(new PendingAdminRequest(input));
     }
 
-    /// <summary>Ends requests that were not started in time, and those that cannot be started any more.</summary>
+    /// <summary>Fails waiting requests that have timed out or can no longer start.</summary>
     public override void Tick()
     {
         for (int i = _requests.Count - 1; i >= 0; i--)

@@ -4,7 +4,7 @@ namespace RaftStore.Node.Waiters;
 /// allocate nothing. The event loop owns a waiter from the input queue until it completes.</summary>
 internal abstract class Waiter
 {
-    /// <summary>When it times out, on the event loop's clock in milliseconds.</summary>
+    /// <summary>The request's deadline, on the event loop's clock in milliseconds.</summary>
     public long DeadlineMs { get; set; }
 
     /// <summary>The thread on which its caller continues.</summary>
@@ -13,7 +13,7 @@ internal abstract class Waiter
     /// <summary>True to wait until the deadline even if the cluster has been without a leader for long.</summary>
     public bool WaitsForLeader { get; set; }
 
-    /// <summary>Its slot in the wheel; -1 if it is in none.</summary>
+    /// <summary>The waiter's slot in the timer wheel; -1 if it has none.</summary>
     public int WheelSlot { get; set; } = -1;
 
     public Waiter? WheelNext { get; set; }

@@ -35,7 +35,7 @@ public sealed class WatchMessage(long revision)
     /// <summary>The store revision at which the changes were made.</summary>
     public long Revision => revision;
 
-    /// <summary>Its changes, in the order in which they were made.</summary>
+    /// <summary>The revision's changes, in the order in which they were made.</summary>
     public IReadOnlyList<WatchedChange> Changes => _changes;
 
     /// <summary>Bytes of its keys and values.</summary>

@@ -8,7 +8,7 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
     /// <summary>The parameter's name, not decoded.</summary>
     public ReadOnlySpan<char> Name { get; private set; }
 
-    /// <summary>Its value, not decoded; empty if there is none.</summary>
+    /// <summary>The current parameter's value, not decoded; empty if it has none.</summary>
     public ReadOnlySpan<char> Value { get; private set; }
 
     /// <summary>False for <c>name</c> alone, true for <c>name=</c>.</summary>

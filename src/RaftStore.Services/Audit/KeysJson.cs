@@ -9,7 +9,7 @@ namespace RaftStore.Services.Audit;
 /// base64url.</summary>
 internal static class KeysJson
 {
-    /// <summary>What the name of a field in base64url ends in.</summary>
+    /// <summary>The suffix of the name of a field whose value is base64url.</summary>
     public const string BytesSuffix = "64";
 
     /// <summary>Writes the fields.</summary>

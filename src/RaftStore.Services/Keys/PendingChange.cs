@@ -7,7 +7,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Keys;
 
 /// <summary>A write under way. Await it, once, for its <see cref="ChangeOutcome"/>.</summary>
-/// <param name="written">The replica's answer, once there is one.</param>
+/// <param name="written">The replica's result, once the write has ended.</param>
 /// <param name="refused">Why the write was not even proposed; null if it was.</param>
 /// <param name="audit">Receives the revision; null for none.</param>
 /// <remarks>An async method could do the same, but would allocate memory for each write.</remarks>

@@ -21,7 +21,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     private long _unreadBytes;
     private long _after = after;
 
-    /// <summary>What its watches report.</summary>
+    /// <summary>The key range and filters that the group's watches share.</summary>
     public WatchQuery Query => query;
 
     /// <summary>How many watches are in it.</summary>

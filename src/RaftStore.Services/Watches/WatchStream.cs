@@ -53,7 +53,7 @@ internal sealed class WatchStream : IDisposable
         _handled = after;
     }
 
-    /// <summary>What it reports.</summary>
+    /// <summary>The watch's key range and filters.</summary>
     public WatchQuery Query => _group.Query;
 
     /// <summary>Everything up to this revision has been returned by <see cref="ReadAsync"/>.</summary>
@@ -77,7 +77,7 @@ internal sealed class WatchStream : IDisposable
     public bool IsStalled => _hub.Stalls != _stallsAtStart && (_hub.Stall == WatchStall.Behind || (_hub.Stall == WatchStall.NoLeader && NeedsLeader));
 
     /// <summary>Waits for changes.</summary>
-    /// <param name="into">Receives the messages. None if there was no change for that long, or if the watch has ended (<see cref="ResumeAt"/>,
+    /// <param name="into">Receives the messages. It gets none if the timeout passed without a change, or if the watch has ended (<see cref="ResumeAt"/>,
     /// <see cref="IsStalled"/>).</param>
     /// <param name="timeout">How long to wait.</param>
     /// <exception cref="AccessDeniedException">The caller may no longer read these keys.</exception>

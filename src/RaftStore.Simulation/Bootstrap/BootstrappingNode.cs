@@ -65,7 +65,7 @@ internal sealed class BootstrappingNode
     /// <summary>True while it is searching and no list is on its disk. While this is true, it remembers every machine that asks it.</summary>
     public bool IsSearching => IsUp && !Joins && OnDisk is null;
 
-    /// <summary>Its progress, in a few words.</summary>
+    /// <summary>The node's bootstrap progress, in a few words.</summary>
     public string Detail => IsOver ? "member" : IsUp ? _detail : "down";
 
     /// <summary>The identity on its disk.</summary>

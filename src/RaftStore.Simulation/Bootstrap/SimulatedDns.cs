@@ -3,7 +3,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Simulates DNS for the machines: a single name that should return every machine. While the bootstrap is hindered, answers lack some machines,
+/// <summary>Simulates DNS for the machines: a single name that should return every machine. While bootstrap faults are active, responses lack some machines,
 /// include wrong ones, come late or do not come at all.</summary>
 internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults)
 {

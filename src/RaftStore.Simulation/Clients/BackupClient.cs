@@ -79,7 +79,7 @@ internal sealed class BackupClient
         }
     }
 
-    /// <summary>Called when the machine is gone, and its answer with it.</summary>
+    /// <summary>Called when the machine has stopped, so that no response will come.</summary>
     public void MachineEnded(SimulatedMachine machine)
     {
         if (machine == _machine)

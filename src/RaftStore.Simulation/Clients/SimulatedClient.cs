@@ -49,7 +49,7 @@ internal sealed class SimulatedClient
         }
     }
 
-    /// <summary>Takes the answer it is waiting for, if there is one.</summary>
+    /// <summary>Handles the response to the open request, if it has arrived.</summary>
     /// <returns>True if there was one: the client no longer waits.</returns>
     public bool TakeResponse()
     {
@@ -65,7 +65,7 @@ internal sealed class SimulatedClient
         return true;
     }
 
-    /// <summary>Called when the machine it is waiting for is gone, and its answer with it.</summary>
+    /// <summary>Called when the machine it is waiting for has stopped, so that no response will come.</summary>
     public void MachineEnded()
     {
         if (_request!.Command is not null)

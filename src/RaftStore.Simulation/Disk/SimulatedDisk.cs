@@ -54,7 +54,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>Bytes of all files together.</summary>
     public long UsedBytes => AllFiles().Sum(file => (long)file.LengthBytes);
 
-    /// <summary>True if there is no room even for an empty file.</summary>
+    /// <summary>True if there is no space even for an empty file.</summary>
     public bool IsFull => CapacityBytes != long.MaxValue && UsedBytes >= CapacityBytes;
 
     /// <summary>How many operations failed for lack of space.</summary>

@@ -36,7 +36,7 @@ internal sealed class ClusterInvariants
         _durability = new DurabilityInvariants(world, _configurations);
     }
 
-    /// <summary>What the committed log should have done.</summary>
+    /// <summary>Checks the nodes against a reference model that applies the committed log.</summary>
     public ModelInvariants Model { get; }
 
     /// <summary>The corruption that was injected into a machine's state, which some invariants must allow for.</summary>

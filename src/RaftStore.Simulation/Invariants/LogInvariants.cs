@@ -171,7 +171,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         /// <summary>How far it was compared with the others.</summary>
         public EntryId Looked { get; set; }
 
-        /// <summary>Its commit index.</summary>
+        /// <summary>The member's last committed entry.</summary>
         public EntryId Commit { get; set; }
 
         /// <summary>The durable index that was last compared with the durable image.</summary>

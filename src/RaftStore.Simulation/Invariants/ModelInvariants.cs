@@ -6,7 +6,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and answers with it. Equal hashes cannot reveal a mistake that all
+/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and responses with it. Equal hashes cannot reveal a mistake that all
 /// nodes make; this can.</summary>
 internal sealed class ModelInvariants(ClusterInvariants invariants)
 {
@@ -70,7 +70,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         invariants.Coverage.Hit("state compared with the model");
     }
 
-    /// <summary>Keeps a response for <see cref="CheckResponses"/>. If the leader died as it answered, the model may not have the entry yet.</summary>
+    /// <summary>Keeps a response for <see cref="CheckResponses"/>. If the leader died while it responded, the model may not have the entry yet.</summary>
     /// <param name="after">What <see cref="Index"/> was when the request was sent.</param>
     public void Answered(SimulatedRequest request, long after, KvResult result)
     {

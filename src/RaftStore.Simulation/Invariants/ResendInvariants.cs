@@ -76,7 +76,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
     private long LastFaultUs((NodeId From, NodeId To) way)
         => Math.Max(Math.Max(world.Network.LastFaultUs(way.From, way.To), world.Network.LastFaultUs(way.To, way.From)), _refusedUs.GetValueOrDefault(way, -1));
 
-    // Messages that the receiver had no room for, or did not understand.
+    // Messages that the receiver had no capacity for, or did not understand.
     private long DroppedBy(NodeId id) => world.Machine(id)?.Replica is { } replica ? replica.Counters.AppendsDropped + replica.Core.DroppedMessages : -1;
 
     /// <summary>When each batch was last sent, by its first index, and how many messages the receiver had dropped by then.</summary>

@@ -116,7 +116,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Id = identity.Node;
     }
 
-    /// <summary>Its disk is lost, and with it a member that never ran.</summary>
+    /// <summary>Records that the machine's disk is lost, and with it a member that never ran.</summary>
     public void MarkLost(NodeId id)
     {
         Id = id;

@@ -18,7 +18,7 @@ internal sealed class AdminOperation
         machine.ScheduleLoop(0);
     }
 
-    /// <summary>True if it may remove or add voters.</summary>
+    /// <summary>True if the operation may remove or add voters.</summary>
     public bool ChangesVoters { get; }
 
     /// <summary>Asks a running node to change the membership.</summary>
@@ -46,7 +46,7 @@ internal sealed class AdminOperation
         return true;
     }
 
-    /// <summary>Called when the machine is gone, and its answer with it.</summary>
+    /// <summary>Called when the machine has stopped, so that no response will come.</summary>
     /// <returns>True if it was the machine that was asked.</returns>
     public bool MachineEnded(SimulatedMachine machine)
     {

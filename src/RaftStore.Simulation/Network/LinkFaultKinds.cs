@@ -4,7 +4,7 @@ namespace RaftStore.Simulation.Network;
 [Flags]
 public enum LinkFaultKinds
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>No fault.</summary>
     None = 0,
 
     /// <summary>Two groups that cannot reach each other.</summary>

@@ -28,10 +28,10 @@ public enum ExchangeOutcome
     /// <summary>It was refused because the lease, the session or the hold on the lock has ended.</summary>
     Gone,
 
-    /// <summary>It was refused for another reason, and changed nothing.</summary>
+    /// <summary>The request was refused for another reason, and changed nothing.</summary>
     NotApplied,
 
-    /// <summary>It may take effect at any time after it was sent, or never.</summary>
+    /// <summary>The request may take effect at any time after it was sent, or never.</summary>
     Unknown,
 }
 

@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Keys;
 /// <summary>What an operation proves about its key at the moment it takes effect.</summary>
 internal enum Requirement
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>The operation requires nothing of the key.</summary>
     Any,
 
     /// <summary>The key does not exist.</summary>
@@ -27,7 +27,7 @@ internal enum Requirement
 /// <summary>What an operation does to its key.</summary>
 internal enum Effect
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>The key is unchanged.</summary>
     None,
 
     /// <summary>Writes a value.</summary>
@@ -66,10 +66,10 @@ internal sealed record KeyEvent
 
     public long To { get; init; } = long.MaxValue;
 
-    /// <summary>It took effect. Otherwise it may take effect later or never.</summary>
+    /// <summary>True if the operation certainly took effect. Otherwise it may take effect later or never.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>It reads the past. Its place in the order depends only on the revision, which must have been created before the response.</summary>
+    /// <summary>True if the operation reads a past revision. Its position in the order depends only on the revision, which must have been created before the response.</summary>
     public bool IsPast { get; init; }
 
     /// <summary>The same event with an unknown outcome: a read proves nothing, and a write may or may not have happened.</summary>

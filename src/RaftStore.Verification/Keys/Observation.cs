@@ -16,7 +16,7 @@ internal readonly record struct KnownWrite(long Revision, string? Value, KeyEven
 
 /// <summary>A revision that some client had seen: any request sent later must come after it.</summary>
 /// <param name="Revision">The revision; -1 for none.</param>
-/// <param name="By">The event whose answer contained it.</param>
+/// <param name="By">The event whose response contained it.</param>
 internal readonly record struct Floor(long Revision, Operation? By)
 {
     public static readonly Floor None = new(-1, null);

@@ -25,7 +25,7 @@ public enum OperationOutcome
     /// <summary>It was answered. That includes a write whose condition failed: the response says what it saw.</summary>
     Ok,
 
-    /// <summary>It certainly changed nothing, and its response proves nothing.</summary>
+    /// <summary>The operation certainly changed nothing, and its response proves nothing.</summary>
     NotApplied,
 
     /// <summary>It may have taken effect, may do so at any later time, or may never do so. Requests still in progress at the end count as unknown.</summary>
@@ -87,13 +87,13 @@ public sealed record Operation
     /// <summary>For a range read: the keys it returned, in any order.</summary>
     public IReadOnlyList<ReadItem> Items { get; init; } = [];
 
-    /// <summary>Whether it can change the store.</summary>
+    /// <summary>True if the operation can change the store.</summary>
     public bool IsWrite => Kind is OperationKind.Put or OperationKind.Delete or OperationKind.DeleteRange;
 
-    /// <summary>Whether it can involve more than one key.</summary>
+    /// <summary>True if the operation can involve more than one key.</summary>
     public bool IsRange => Kind is OperationKind.Range or OperationKind.DeleteRange;
 
-    /// <summary>Whether it involves this key.</summary>
+    /// <summary>True if the operation involves this key.</summary>
     public bool Covers(string key) =>
         IsRange ? string.CompareOrdinal(key, Key) >= 0 && (End is null || string.CompareOrdinal(key, End) < 0) : key == Key;
 }

@@ -29,7 +29,7 @@ internal sealed class ObservedRevisions
     /// <summary>The highest revision in any response before a given time.</summary>
     public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _answered[index]) : Floor.None;
 
-    /// <summary>Finds answers that are older than one given before their request, and impossible revisions.</summary>
+    /// <summary>Finds responses that are older than one given before their request, and impossible revisions.</summary>
     public IEnumerable<Contradiction> Check(IEnumerable<Operation> history)
     {
         foreach (Operation operation in history.Where(operation => operation.Outcome == OperationOutcome.Ok))

@@ -2,7 +2,7 @@ using RaftStore.Verification.Keys;
 
 namespace RaftStore.Verification.Search;
 
-/// <summary>An operation that needs a place in the order.</summary>
+/// <summary>An operation that must be linearized.</summary>
 /// <param name="Event">Its observation and its effect.</param>
 /// <param name="From">The earliest time of its effect: when it was sent, or when the write that it saw was sent.</param>
 /// <param name="To">The latest time of its effect: its response, or the first response that shows its effect.</param>
@@ -64,7 +64,7 @@ internal sealed class SearchProblem
     /// <summary>The operations that must be placed, ordered by <see cref="Placed.From"/>.</summary>
     public Placed[] Operations { get; }
 
-    /// <summary>Those of them that write at a known revision, ordered by revision.</summary>
+    /// <summary>The required operations that write at a known revision, ordered by revision.</summary>
     public int[] Known { get; }
 
     /// <summary>The usable writes of each <see cref="OptionalKind"/>, ordered by the time they were sent.</summary>

@@ -170,7 +170,7 @@ internal sealed class ClusterView
 
         foreach (StatusResponse response in left)
         {
-            // Default addresses may be unused. An address that the user named should respond.
+            // A silent address gets a row only if the user named it: a default address may have no node.
             if (response.Status is not null || hasExplicitEndpoints)
             {
                 rows.Add(new MemberRow(response.Status?.Name, response.Endpoint, response.Status, null, false));

@@ -12,10 +12,10 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// <summary>The number of the first comparison that does not hold, counted from 0; -1 if all hold.</summary>
     internal int FailedCompare { get; private set; } = -1;
 
-    /// <summary>What that comparison saw; null if there is no such key.</summary>
+    /// <summary>The item that the failed comparison read; null if the key does not exist.</summary>
     internal KvItem? Seen { get; private set; }
 
-    /// <summary>What that item takes in a result, in bytes.</summary>
+    /// <summary>The size of <see cref="Seen"/> in a result, in bytes.</summary>
     internal long SeenBytes { get; private set; }
 
     /// <summary>The commands to execute, each with the branch if it is a nested transaction.</summary>

@@ -17,7 +17,7 @@ internal sealed class BoltTree(BoltPages pages, BoltTree.Content content)
     private int _bytes;
     private BoltTree? _above;
 
-    /// <summary>What the keys of a level lead to.</summary>
+    /// <summary>The kind of value that a level's keys point to.</summary>
     internal enum Content
     {
         /// <summary>Values of a bucket.</summary>
