@@ -8,7 +8,7 @@ const ulong DefaultRuns = 2000;
 switch (args)
 {
     case ["--until-failure", _, ..]:
-        return UntilFailure.Run(args[1..], Console.Out);
+        return SeedRunner.Run(args[1..], Console.Out);
     case ["--speed"]:
         return SpeedBenchmark.Run(1, SpeedBenchmark.DefaultSeeds, Console.Out);
 }

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Auth;
 /// <param name="IsToken">True for a machine's token.</param>
 /// <param name="Number">Identifies the account for as long as it exists; another one with the same name has another number.</param>
 /// <param name="Secret">The hash of the password or the token; empty if there is none.</param>
-/// <param name="SecretRevision">The revision of <see cref="Tables.AuthView"/> that set the secret. Logins with an older password are invalid.</param>
+/// <param name="SecretRevision">The auth revision at which the secret was last changed. Logins with an older password are invalid.</param>
 /// <param name="ExpiresMs">When a token expires, in milliseconds since 1970; 0 for never.</param>
 /// <param name="Roles">The names of its roles.</param>
 public sealed record AuthAccount(

@@ -12,5 +12,5 @@ public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryI
 /// <param name="Request">The request that this responds to.</param>
 /// <param name="Before">The entry before the first batch; null if the log on disk no longer reaches back that far.</param>
 /// <param name="Batches">Consecutive batches of this node's own log; empty if <paramref name="Before"/> is null.</param>
-/// <param name="LogBaseIndex">The log on disk can be read after this entry. A snapshot must reach at least this far to help the follower.</param>
+/// <param name="LogBaseIndex">The log on disk starts after this index. A snapshot for the follower must include it.</param>
 public sealed record LogFetchResponse(LogFetchRequest Request, EntryId? Before, IReadOnlyList<EntryBatch> Batches, long LogBaseIndex);

@@ -150,8 +150,8 @@ internal sealed class CoreState
         Output.Truncate(index);
     }
 
-    /// <summary>Marks entries up to <paramref name="index"/> committed. A lower value changes nothing. If the index is past the last entry or inside a
-    /// batch, the last batch that ends before it counts.</summary>
+    /// <summary>Marks entries up to <paramref name="index"/> committed. A lower value changes nothing. The index is rounded down to the end of a batch
+    /// in this log.</summary>
     /// <remarks>Only the leader of the current term may pass an index it counted itself (thesis §3.6.2).</remarks>
     public void CommitTo(long index)
     {

@@ -33,7 +33,7 @@ internal static class ResponseMemory
 
     /// <summary>Reads a cursor once without copying values, and resets it.</summary>
     /// <param name="maxBytes">Stops before the keys and values exceed this, but not before the first item.</param>
-    public static RangeExtent Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
+    public static PageBounds Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
     {
         (int items, int longest, long bytes, int lastKeyBytes) = (0, 0, 0, 0);
         byte[] lastKey = [];
@@ -49,7 +49,7 @@ internal static class ResponseMemory
             item.Key.CopyTo(lastKey);
             return true;
         });
-        RangeExtent extent = new(items, longest, lastKey.AsMemory(0, lastKeyBytes), More: !isWhole || cursor.More);
+        PageBounds extent = new(items, longest, lastKey.AsMemory(0, lastKeyBytes), More: !isWhole || cursor.More);
         cursor.Reset();
         return extent;
     }
@@ -81,4 +81,4 @@ internal static class ResponseMemory
 /// <param name="LongestBytes">Key and value of the longest.</param>
 /// <param name="LastKey">The key of the last.</param>
 /// <param name="More">True if the range has more.</param>
-internal readonly record struct RangeExtent(int Items, int LongestBytes, ReadOnlyMemory<byte> LastKey, bool More);
+internal readonly record struct PageBounds(int Items, int LongestBytes, ReadOnlyMemory<byte> LastKey, bool More);

@@ -9,7 +9,7 @@ using RaftStore.Services.Memory;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>The metrics that are read at each collection (observable instruments). To add one, add a line here, and regenerate <c>docs/reference/metrics.md</c>.</summary>
+/// <summary>The observable instruments, read at each scrape. To add one, add a line here, and regenerate <c>docs/reference/metrics.md</c>.</summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 internal sealed class ServerMetrics(
     Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, AuditLog? audit = null)

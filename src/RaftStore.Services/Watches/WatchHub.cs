@@ -61,7 +61,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private long _openRevision;
     private long _openBytes;
 
-    /// <summary>Keeps the changes after <see cref="Seen"/> in memory, so that no compaction overtakes a watch that keeps up.</summary>
+    /// <summary>Pins the changes after <see cref="Seen"/>, so that compaction cannot drop them before the hub has delivered them.</summary>
     private KvReader? _unseen;
     private long _seen;
     private int _watches;

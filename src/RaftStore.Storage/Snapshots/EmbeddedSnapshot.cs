@@ -46,7 +46,7 @@ public static class EmbeddedSnapshot
         return !piece.AsSpan(0, file.Read(hashAt, piece)).SequenceEqual(hash.GetHashAndReset());
     }
 
-    /// <summary>Where the snapshot is in a file: all of it, unless etcd's client has saved it.</summary>
+    /// <summary>Finds the snapshot's byte range in a file. That is the whole file, except in a backup from <c>etcdctl snapshot save</c>.</summary>
     internal static (long Start, long End) Find(IFile file)
     {
         Span<byte> end = stackalloc byte[EndBytes];

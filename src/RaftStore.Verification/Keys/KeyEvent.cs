@@ -69,7 +69,8 @@ internal sealed record KeyEvent
     /// <summary>True if the operation certainly took effect. Otherwise it may take effect later or never.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>True if the operation reads a past revision. Its position in the order depends only on the revision, which must have been created before the response.</summary>
+    /// <summary>True if the operation reads a past revision. Its position in the order depends only on the revision, which must have been
+    /// created before the response.</summary>
     public bool IsPast { get; init; }
 
     /// <summary>The same event with an unknown outcome: a read proves nothing, and a write may or may not have happened.</summary>

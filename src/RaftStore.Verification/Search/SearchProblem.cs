@@ -29,9 +29,9 @@ internal enum OptionalKind
 /// <para>
 /// <b>What is left out, and why that is safe.</b> A write with an unknown outcome whose value some client saw did happen. It becomes an ordinary operation that
 /// ends when its value was first seen. A write that nobody saw is optional. Take any order that explains all responses and in which an optional write u takes
-/// effect. The operation directly after u either looks at the state or does not. If it does not, it overwrites u's effect unseen (only unconditional writes do
-/// not look, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation looks and
-/// is satisfied by u's effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision:
+/// effect. If the operation directly after u does not depend on the state, it overwrites u's effect unseen (only unconditional writes are
+/// like that, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation depends
+/// on u's effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision:
 /// <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation
 /// ends after it was sent. In the same way a deletion is needed only before an operation that found the key absent (or no longer at some revision), or before
 /// an optional put that is conditional on absence and itself needed.

@@ -52,8 +52,8 @@ internal sealed class KeySequence(long first, long end)
     private long _next = first;
 
     /// <summary>
-    /// Numbers that no earlier run used. They start at the current millisecond times 100,000, so a run would have to write over 100 keys per
-    /// microsecond to reach the next run's. 18 digits are enough until the year 2286.
+    /// Key numbers that no earlier run used. They start at the Unix time in milliseconds times 100,000, so two runs overlap only above 100 million
+    /// keys a second. 18 digits are enough until the year 2286.
     /// </summary>
     public static KeySequence Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 

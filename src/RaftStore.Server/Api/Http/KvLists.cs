@@ -76,7 +76,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
     private static void WriteCount(HttpResponse response, long revision, long count) => WholeBody.Write(
         response, MediaTypes.Json, Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"count":{{count}}}""")));
 
-    private static void WritePageHead(PipeWriter writer, in RangeExtent page, long revision, ulong digest)
+    private static void WritePageHead(PipeWriter writer, in PageBounds page, long revision, ulong digest)
     {
         writer.Write("{\"revision\":"u8);
         writer.WriteNumber(revision);
@@ -101,7 +101,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
 
     private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
     {
-        RangeExtent page = items.Measure(MaxPageBytes);
+        PageBounds page = items.Measure(MaxPageBytes);
         if (await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(page.LongestBytes)) is { } refused)
         {
             return refused;

@@ -2,7 +2,7 @@ namespace RaftStore.Simulation;
 
 /// <summary>Runs seeds one by one until one breaks a rule. It prints each seed before its run, so that the seed is known even if the process hangs or
 /// dies.</summary>
-public static class UntilFailure
+public static class SeedRunner
 {
     /// <summary>Runs the seeds in order.</summary>
     /// <param name="seeds">Whole numbers, or ranges such as <c>1-200</c>.</param>
