@@ -3,7 +3,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Asks whether it could win an election before it raises any term (thesis §9.6). So a node that was truncated, or that hears everyone except the
+/// <summary>Asks whether it could win an election before it raises any term (thesis §9.6). So a node that was cut off, or that hears everyone except the
 /// leader, does not disturb the others.</summary>
 internal sealed class PreCandidate : Role
 {

@@ -76,9 +76,9 @@ internal static class ResponseMemory
     }
 }
 
-/// <summary>What a cursor is going to return.</summary>
-/// <param name="Items">How many items.</param>
-/// <param name="LongestBytes">Key and value of the longest.</param>
-/// <param name="LastKey">The key of the last.</param>
-/// <param name="More">True if the range has more.</param>
+/// <summary>The size of the page that a cursor will return.</summary>
+/// <param name="Items">The number of items.</param>
+/// <param name="LongestBytes">The length of the longest item's key and value, in bytes.</param>
+/// <param name="LastKey">The last item's key.</param>
+/// <param name="More">True if the range has more items.</param>
 internal readonly record struct PageBounds(int Items, int LongestBytes, ReadOnlyMemory<byte> LastKey, bool More);

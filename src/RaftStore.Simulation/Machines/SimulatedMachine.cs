@@ -60,7 +60,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public string Address { get; }
 
-    /// <summary>The member that this machine is; nobody until it joins.</summary>
+    /// <summary>The member that this machine is; none until it joins.</summary>
     public NodeId Id { get; private set; }
 
     /// <summary>True once its disk is lost: it never comes back as the same member.</summary>
