@@ -18,7 +18,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private readonly List<Segment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Moved records are old and likely to stay. Kept apart from new ones, they need not be moved again soon.
+    // Moved records are old and likely to stay. They get their own segment, which therefore seldom needs cleaning.
     private Segment? _headForNew;
     private Segment? _headForMoved;
     private Segment? _emptying;

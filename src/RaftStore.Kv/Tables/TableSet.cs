@@ -27,7 +27,7 @@ internal sealed class TableSet
         _views = new TableViews(FreezeEach());
     }
 
-    /// <summary>Bytes that the tables take in a snapshot and of the quota.</summary>
+    /// <summary>The tables' size in a snapshot, in bytes. It also counts towards the quota.</summary>
     internal long StoredBytes
     {
         get

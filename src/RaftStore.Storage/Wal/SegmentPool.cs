@@ -79,8 +79,8 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Creates the next slice of a spare, unless the finished spare would leave fewer free bytes than this.</summary>
-    /// <returns>False if it would.</returns>
+    /// <summary>Preallocates the next part of a spare segment.</summary>
+    /// <returns>False if the finished segment would leave less than <paramref name="minFreeBytes"/> free on the disk.</returns>
     internal bool TryBuildSlice(long minFreeBytes)
     {
         if (minFreeBytes > 0 && _files.FreeBytes(_directory) - (_options.SegmentBytes - BuiltBytes) < minFreeBytes)

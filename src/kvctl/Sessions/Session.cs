@@ -99,7 +99,7 @@ internal sealed class Session : IDisposable
     }
 
     /// <summary>The bytes of an argument, exactly as the user typed it.</summary>
-    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. Using that would change another key.</remarks>
+    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. Such text is refused, because it would name a different key.</remarks>
     public static byte[] Utf8Bytes(string what, string text) => text.Contains('\uFFFD', StringComparison.Ordinal)
         ? throw new UsageException($"the {what} is not valid UTF-8")
         : Encoding.UTF8.GetBytes(text);
