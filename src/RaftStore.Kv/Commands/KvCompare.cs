@@ -136,7 +136,7 @@ public readonly record struct KvCompare(
     {
         if (Target == KvCompareTarget.Value)
         {
-            return live.Version > 0 && Holds(live.Value.SequenceCompareTo(Value.Span));
+            return live.Version > 0 && Holds(live.CompareValueTo(Value.Span));
         }
 
         long number = Target switch

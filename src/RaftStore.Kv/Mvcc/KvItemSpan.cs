@@ -74,6 +74,10 @@ public readonly ref struct KvItemSpan
         }
     }
 
+    /// <summary>Compares the value with other bytes, in byte order. The work is bounded by the shorter of the two.</summary>
+    internal int CompareValueTo(ReadOnlySpan<byte> other) =>
+        _isCompressed ? ValueCompression.Compare(_stored[_keyBytes..], other) : _stored[_keyBytes..].SequenceCompareTo(other);
+
     private byte[] ToArray()
     {
         byte[] copy = GC.AllocateUninitializedArray<byte>(Length);

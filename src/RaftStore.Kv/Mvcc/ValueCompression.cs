@@ -1,3 +1,4 @@
+using System.Buffers;
 using K4os.Compression.LZ4;
 
 namespace RaftStore.Kv.Mvcc;
@@ -31,5 +32,25 @@ internal static class ValueCompression
     {
         int length = LengthOf(compressed);
         KvInvariant.Check(LZ4Codec.Decode(compressed[sizeof(int)..], target[..length]) == length, "a compressed value in memory is damaged");
+    }
+
+    /// <summary>Compares the original with other bytes, in byte order. It decodes no more than their length: one short transaction may compare every value
+    /// of the store many times.</summary>
+    /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
+    internal static int Compare(ReadOnlySpan<byte> compressed, ReadOnlySpan<byte> other)
+    {
+        if (other.IsEmpty)
+        {
+            return 1;
+        }
+
+        int length = LengthOf(compressed);
+        int common = Math.Min(length, other.Length);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(common);
+        Span<byte> prefix = buffer.AsSpan(0, common);
+        KvInvariant.Check(LZ4Codec.PartialDecode(compressed[sizeof(int)..], prefix) == common, "a compressed value in memory is damaged");
+        int order = prefix.SequenceCompareTo(other[..common]);
+        ArrayPool<byte>.Shared.Return(buffer);
+        return order != 0 ? order : length.CompareTo(other.Length);
     }
 }

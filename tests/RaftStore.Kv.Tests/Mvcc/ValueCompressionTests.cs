@@ -38,4 +38,49 @@ public sealed class ValueCompressionTests
             Assert.Equal(isCompressed, each.MemoryBytes < Keys * (long)length);
         }
     }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    [InlineData(40)]
+    [InlineData(400)]
+    public void CompareValueTo_OperandOfEveryLength_OrdersLikeTheOriginal(int period)
+    {
+        Random random = new(period);
+        byte[] value = new byte[2000];
+        for (int i = 0; i < value.Length; i++)
+        {
+            value[i] = i < period || random.Next(100) == 0 ? (byte)random.Next(256) : value[i - period];
+        }
+
+        KvItemSpan item = Compressed(value);
+        for (int length = 0; length <= value.Length; length++)
+        {
+            foreach (byte[] other in (byte[][])[value[..length], [.. value[..length], 0], [.. value[..length], 255]])
+            {
+                Assert.Equal(Math.Sign(value.AsSpan().SequenceCompareTo(other)), Math.Sign(item.CompareValueTo(other)));
+            }
+        }
+    }
+
+    // Defect: each comparison decompressed the whole value, so a transaction of 7 KiB stopped all writes for seconds.
+    [Fact]
+    public void Holds_ShortOperand_DoesNotCopyTheValue()
+    {
+        KvItemSpan item = Compressed(new byte[ValueCompression.MaxValueBytes]);
+        KvCompare compare = KvCompare.OfValue("k"u8.ToArray(), KvCompareOperator.NotEqual, "x"u8.ToArray());
+        Assert.True(compare.Holds(item));
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        Assert.True(compare.Holds(item));
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, ValueCompression.MaxValueBytes / 2);
+    }
+
+    private static KvItemSpan Compressed(byte[] value)
+    {
+        byte[] stored = [(byte)'k', .. ValueCompression.Compress(value, new byte[value.Length])];
+        Assert.True(stored.Length > 1);
+        return new KvItemSpan(stored, 1, new VersionStamp(2, 2, 1, 0, 0), isCompressed: true);
+    }
 }
