@@ -352,9 +352,9 @@ internal sealed class NodeHost : IAsyncDisposable
             // A stack trace helps only with our own bugs. Elsewhere it would bury the line that says what to do.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
         }
-        catch (OutOfMemoryException)
+        catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException)
         {
-            // The owner must hear of the failure even so.
+            // The owner must hear of the failure even so. Cancel and the loggers wrap what their callbacks throw.
         }
 
         _onFatal(failure);

@@ -210,6 +210,22 @@ public sealed class NodeHostTests
         Assert.Equal(isGiven, log.Lines.Any(line => line.Contains("--cluster", StringComparison.Ordinal)));
     }
 
+    // Defect: the token wrapped the callback's exception, which escaped, and nobody heard of the failure.
+    [Fact]
+    public async Task Fail_MemoryRunsOutWhileConnectionsAreAborted_StillTellsTheOwner()
+    {
+        await using HostCluster cluster = new(nodes: 1);
+        using LineLogger log = new();
+        List<Exception> reported = [];
+        await using NodeHost host = new(cluster.SettingsOf("n1"), log, reported.Add);
+        host.Failed.Register(() => throw new InsufficientMemoryException());
+        IOException failure = new("the disk failed");
+
+        host.Fail(failure);
+
+        Assert.Same(failure, Assert.Single(reported));
+    }
+
     [Fact]
     public async Task Host_StoppedWhileForming_StopsAndCanStartAgain()
     {
