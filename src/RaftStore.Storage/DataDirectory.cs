@@ -25,7 +25,7 @@ public enum BootstrapPhase
 /// joined, including itself.</param>
 public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
 {
-    /// <summary>The number with which a joining node's directory claimed its id; 0 for an initial member.</summary>
+    /// <summary>The instance id that this directory sent when its node joined the cluster; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 }
 
@@ -38,10 +38,10 @@ public sealed class DataDirectory : IDisposable
     private const string WalName = "wal";
     private const string SnapshotsName = "snapshots";
 
-    /// <summary>Sixteen digits and a line feed.</summary>
+    /// <summary>The length of the instance id file: sixteen digits and a line feed.</summary>
     private const int InstanceBytes = 17;
 
-    /// <summary>A freshly formatted ext4 volume contains this directory. Such a volume can be used as it is.</summary>
+    /// <summary>A freshly formatted ext4 volume contains this directory. A volume with nothing else on it counts as empty.</summary>
     private const string LostAndFound = "lost+found";
 
     /// <summary>Errors that mean a wrong path, not a broken disk.</summary>
@@ -87,22 +87,22 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The marker of a node whose state is known to be corrupt. It survives a restart.</summary>
     public QuarantineMarker Quarantine => new(_files, Path);
 
-    /// <summary>Null while the directory is empty.</summary>
+    /// <summary>The node's identity; null while the directory is empty.</summary>
     public NodeIdentity? Identity { get; private set; }
 
     /// <summary>Where a complete replacement for this data directory can be built. It has no effect until <see cref="CommitReplacement"/>.</summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
-    /// <summary>Where the old contents are kept after a cluster with that id has replaced them.</summary>
+    /// <summary>The path where the old contents are archived after the given cluster has replaced them.</summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
-    /// <exception cref="StorageIoException">Some of it may still be there; it does no harm.</exception>
+    /// <exception cref="StorageIoException">Some files may remain; they do no harm.</exception>
     public void DiscardReplacement() => DirectoryReplacement.Discard(_files, Path);
 
     /// <summary>Replaces identity, log and snapshots by those under <see cref="ReplacementPath"/>, and archives the old ones. A crash leaves either the old or
-    /// the new: the next <see cref="Open"/> finishes an exchange that had begun.</summary>
-    /// <exception cref="StorageIoException">It is not known which of the two is durable.</exception>
+    /// the new contents: the next <see cref="Open"/> finishes an exchange that had begun.</summary>
+    /// <exception cref="StorageIoException">It is unknown whether the old or the new contents are durable.</exception>
     public void CommitReplacement()
     {
         DirectoryReplacement.Commit(_files, Path, LockName);
@@ -111,8 +111,8 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Makes an identity durable.</summary>
-    /// <remarks>The log is created before the node is saved as formed. So if the log is missing later, it was lost: without it the node could vote
-    /// twice in one term.</remarks>
+    /// <remarks>The log is created before the node is saved as formed. So a formed node without a log has lost its log, and could vote twice in one
+    /// term.</remarks>
     /// <exception cref="StorageIoException">It is not known whether the old identity or the new one is durable.</exception>
     public void WriteIdentity(NodeIdentity identity)
     {
@@ -130,9 +130,9 @@ public sealed class DataDirectory : IDisposable
         Identity = identity;
     }
 
-    /// <summary>The number with which this directory claims an id when its node joins a cluster. It is generated once and durable before it is returned. A node
-    /// that dies while joining asks again with the same number; a node with a new disk cannot.</summary>
-    /// <exception cref="DataDirectoryException">The file that holds it is damaged.</exception>
+    /// <summary>Returns the instance id, which identifies this directory when its node asks to join a cluster. It is generated once and durable before it is
+    /// returned. A node that crashes while joining retries with the same instance id; a node with a new disk cannot.</summary>
+    /// <exception cref="DataDirectoryException">The file that holds the instance id is damaged.</exception>
     public ulong GetOrCreateInstance(Func<ulong> generate)
     {
         string path = DurableFiles.Combine(Path, InstanceName);
@@ -155,7 +155,7 @@ public sealed class DataDirectory : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 
-    /// <summary>The file that is in the way: the path itself or one of its parents, if that is a file and not a directory. Otherwise null.</summary>
+    /// <summary>Returns the path itself or one of its parents, if it is a file where a directory is needed. Otherwise returns null.</summary>
     private static string? FindBlockingFile(IFileSystem files, string path)
     {
         for (string? rest = path.TrimEnd('/'); rest is { Length: > 0 }; rest = System.IO.Path.GetDirectoryName(rest))
@@ -173,7 +173,7 @@ public sealed class DataDirectory : IDisposable
     {
         if (files.DirectoryExists(path))
         {
-            // Before the lock, which would create a file: a directory that is refused stays unchanged.
+            // Validate the directory before locking it: locking creates a file, and a rejected directory must stay unchanged.
             if (!DirectoryReplacement.IsPending(files, path))
             {
                 _ = ReadIdentity(files, path);
@@ -188,8 +188,8 @@ public sealed class DataDirectory : IDisposable
             path, -1, "another process is using this data directory. Stop it, or give this node its own directory (--data)");
         try
         {
-            // Read again under the lock, because another process may have changed it in the meantime. Then make the names durable before anything
-            // relies on them: the process that wrote them may have died before it could.
+            // Read the identity again under the lock, because another process may have changed it. Sync the directory first: the process that created its files
+            // may have died before syncing it.
             files.SyncDirectory(path);
             if (DirectoryReplacement.IsPending(files, path))
             {

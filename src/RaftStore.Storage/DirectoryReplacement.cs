@@ -4,8 +4,8 @@ namespace RaftStore.Storage;
 
 /// <summary>Replaces the identity, log and snapshots of a data directory, and archives the old ones. A crash leaves either all of the old ones or all of the
 /// new ones.</summary>
-/// <remarks>The new contents are completed in <c>recovery.tmp</c>, which has no effect. Renaming it to <c>recovery</c> is the commit point: from then on,
-/// opening the directory first finishes the exchange, name by name. The identity goes last; while it is in <c>recovery</c>, the exchange is unfinished.
+/// <remarks>The new contents are built in <c>recovery.tmp</c>, which a node ignores. Renaming it to <c>recovery</c> is the commit point: from then on, opening
+/// the directory first finishes the exchange, name by name. The identity is moved last; while it is in <c>recovery</c>, the exchange is unfinished.
 /// <c>FORMAT.md</c> covers every crash.</remarks>
 internal static class DirectoryReplacement
 {
@@ -18,7 +18,7 @@ internal static class DirectoryReplacement
     /// <summary>True if an exchange is committed but is not finished.</summary>
     internal static bool IsPending(IFileSystem files, string path) => files.FileExists(DurableFiles.Combine(PendingPath(path), IdentityFile.Name));
 
-    /// <summary>Removes what an earlier, uncommitted attempt left. It has no effect, durable or not.</summary>
+    /// <summary>Removes the files of an earlier, uncommitted attempt. The removal need not be durable, because those files are ignored.</summary>
     internal static void Discard(IFileSystem files, string path)
     {
         string temporary = DurableFiles.Combine(path, TemporaryName);
@@ -31,7 +31,7 @@ internal static class DirectoryReplacement
     /// <summary>Commits the exchange. The contents of <see cref="TemporaryName"/> must be durable.</summary>
     internal static void Commit(IFileSystem files, string path, string lockName)
     {
-        // An earlier exchange leaves an empty directory, apart from its lock, and a rename may replace an empty directory.
+        // An earlier exchange leaves a directory with only a lock file in it. Delete that file, because a rename can replace only an empty directory.
         string oldLock = DurableFiles.Combine(PendingPath(path), lockName);
         if (files.FileExists(oldLock))
         {
@@ -81,7 +81,7 @@ internal static class DirectoryReplacement
             return;
         }
 
-        // The new one has not been moved yet, so the one with this name is the old one.
+        // The replacement has not been moved in yet, so any file or directory with this name is the old version.
         string current = DurableFiles.Combine(path, name);
         if (Exists(files, current))
         {

@@ -15,10 +15,9 @@ namespace RaftStore.Storage;
 /// </remarks>
 internal static class IdentityFile
 {
-    /// <summary>The file's name in the data directory.</summary>
     internal const string Name = "identity.json";
 
-    /// <summary>The maximum length: 7 members with names and addresses take 2 KiB, so hundreds fit.</summary>
+    /// <summary>The maximum file length. Seven members with names and addresses take 2 KiB, so hundreds of members fit.</summary>
     internal const int MaxLengthBytes = 1 << 20;
 
     private const int Format = 1;
@@ -28,7 +27,6 @@ internal static class IdentityFile
 
     private static readonly JsonWriterOptions Layout = new() { Indented = true, NewLine = "\n" };
 
-    /// <summary>Encodes an identity.</summary>
     internal static byte[] Encode(NodeIdentity identity)
     {
         ArrayBufferWriter<byte> text = new();
@@ -57,7 +55,7 @@ internal static class IdentityFile
     }
 
     /// <summary>Decodes the file.</summary>
-    /// <exception cref="DataDirectoryException">It is damaged or of a newer format.</exception>
+    /// <exception cref="DataDirectoryException">The file is damaged or has a newer format.</exception>
     internal static NodeIdentity Decode(string path, ReadOnlySpan<byte> content)
     {
         CheckChecksum(path, content);

@@ -7,7 +7,7 @@ namespace RaftStore.Storage;
 /// <summary>Why a node was quarantined, according to its marker.</summary>
 /// <param name="Index">The applied index at which the hashes were compared; 0 if the marker is unreadable.</param>
 /// <param name="OwnHash">The hash of the node's own state.</param>
-/// <param name="OtherHash">The hash of the others' state.</param>
+/// <param name="OtherHash">The hash of the other members' state.</param>
 /// <param name="HasMajority">True if a majority agreed on the other hash.</param>
 public sealed record QuarantineInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
@@ -60,7 +60,7 @@ public sealed class QuarantineMarker
     }
 
     /// <summary>Writes the marker durably, replacing any earlier one.</summary>
-    /// <exception cref="StorageIoException">It is not known to be durable.</exception>
+    /// <exception cref="StorageIoException">The marker is not known to be durable.</exception>
     public void Write(QuarantineInfo info)
     {
         ArrayBufferWriter<byte> text = new();

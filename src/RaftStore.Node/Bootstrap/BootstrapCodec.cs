@@ -7,8 +7,7 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
 public static class BootstrapCodec
 {
-    /// <summary>The longest message, in bytes: more than twice what <see cref="MaxInitialMembers"/> initial members with the longest names and addresses
-    /// take.</summary>
+    /// <summary>Maximum message length in bytes. <see cref="MaxInitialMembers"/> members with the longest names and addresses take less than half.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
     /// <summary>Maximum number of initial members. More voters would only make a cluster slower.</summary>
@@ -69,8 +68,8 @@ public static class BootstrapCodec
         };
     }
 
-    /// <summary>Decodes a status that arrived on the connection from <paramref name="sender"/>, and checks that it names that sender.</summary>
-    /// <exception cref="HandshakeException">The bytes are malformed, or the status is in another node's name.</exception>
+    /// <summary>Decodes a status that arrived on the connection from <paramref name="sender"/>, and checks that the status names the same sender.</summary>
+    /// <exception cref="HandshakeException">The bytes are malformed, or the status names another node as its sender.</exception>
     public static BootstrapStatus DecodeFrom(string sender, ReadOnlySpan<byte> bytes)
     {
         BootstrapStatus status = TryDecode(bytes, out string? error)

@@ -3,13 +3,14 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Bootstraps exactly one cluster from initial members with empty disks. It is a pure state machine: the caller sends the messages, writes the
 /// identities and supplies the time. Not thread-safe.</summary>
 /// <remarks>
-/// <para>An initial member is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; its identity on disk records both. The first initial member by
-/// name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
+/// <para>An initial member is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; the last two states are recorded in its identity on disk. The
+/// first initial member by name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
 /// <list type="number">
-/// <item>Once every initial member has met every other, all lists are equal and nobody is formed, the coordinator draws c and durably becomes forming.</item>
-/// <item>An initial member that hears this from the coordinator durably becomes forming c. Its next status is the confirmation.</item>
+/// <item>Once every initial member has met every other, all lists are equal and nobody is formed, the coordinator picks a random id c and durably becomes
+/// forming.</item>
+/// <item>An initial member that learns c from the coordinator durably becomes forming c. Its next status is the confirmation.</item>
 /// <item>Once every initial member has confirmed c, the coordinator durably becomes formed.</item>
-/// <item>An initial member forming c that meets a formed node of c durably becomes formed too, because this means that all have confirmed.</item>
+/// <item>An initial member forming c that meets a formed node of c durably becomes formed too, because a formed node proves that all have confirmed.</item>
 /// </list>
 /// <para>Only a formed node votes. <b>Why there are never two formed clusters with a quorum each:</b> let c be formed. Its coordinator was the first to be
 /// formed, and before that every initial member of c was durably forming c. Now let c' be another formed cluster whose list overlaps. Every initial member of
@@ -21,9 +22,8 @@ namespace RaftStore.Node.Bootstrap;
 /// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. This is safe because c belongs to one list and one coordinator.
 /// So unless a disk is lost, only one id ever exists. If the list was changed meanwhile, the coordinator picks a new id, which is safe by the argument
 /// above.</para>
-/// <para><b>Lost disks:</b> an initial member stops if it is not formed and meets a formed cluster, other than its own, that has a member of its name. Under
-/// its old id it may already have voted.</para>
-/// </remarks>
+/// <para><b>Lost disks:</b> an initial member stops if it is not formed and meets a formed cluster, other than its own, that has a member of its name. It may
+/// have voted under its old id before it lost its disk.</para> </remarks>
 public sealed class BootstrapProtocol
 {
     private readonly string _name;
@@ -37,8 +37,8 @@ public sealed class BootstrapProtocol
     private NodeIdentity? _writing;
     private long _sequence;
 
-    /// <summary>Starts from what is on disk.</summary>
-    /// <param name="name">This node; one of <paramref name="initialMembers"/>.</param>
+    /// <summary>Initializes the protocol from the identity on disk.</summary>
+    /// <param name="name">This node's name, which must be in <paramref name="initialMembers"/>.</param>
     /// <param name="initialMembers">The initial cluster, made by <see cref="InitialCluster.Create"/>.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
     /// <param name="random">Returns unpredictable random numbers.</param>
@@ -73,13 +73,13 @@ public sealed class BootstrapProtocol
     /// <summary>The status to send to an initial member now.</summary>
     public BootstrapStatus StatusFor(string peer) => MakeStatus(peer, Find(peer)?.Challenge ?? 0, Find(peer)?.Echo ?? 0);
 
-    /// <summary>Handles a status from another node. It is ignored unless the sender is an initial member.</summary>
-    /// <returns>True if this node should send its status to the others at once.</returns>
+    /// <summary>Handles a status from another node. The status is ignored unless the sender is an initial member.</summary>
+    /// <returns>True if this node should send its status to the other initial members at once.</returns>
     public bool Receive(BootstrapStatus status, long nowMs) =>
         string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
 
-    /// <summary>The status to return to the sender of <paramref name="status"/>. A sender that is not an initial member learns from it how the two lists
-    /// differ.</summary>
+    /// <summary>The status to return to the sender of <paramref name="status"/>. If the sender is not an initial member, the response shows the sender how its
+    /// list of initial members differs from this node's list.</summary>
     public BootstrapStatus ResponseTo(BootstrapStatus status) =>
         Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
 
@@ -122,9 +122,9 @@ public sealed class BootstrapProtocol
         _writing = null;
     }
 
-    /// <summary>Takes all steps that are possible now, until it has to wait, is formed, or has to stop.</summary>
-    /// <param name="makeDurable">Makes an identity durable before it returns. No messages may be sent meanwhile. If it throws, the identity may or may not be
-    /// durable, and the node must stop.</param>
+    /// <summary>Takes protocol steps until this node has to wait, is formed, or has to stop.</summary>
+    /// <param name="makeDurable">Writes an identity and returns once it is durable. No messages may be sent meanwhile. If the callback throws, the identity may
+    /// or may not be durable, and the node must stop.</param>
     /// <returns>The next step; never <see cref="BootstrapAction.WriteIdentity"/>.</returns>
     public BootstrapStep Advance(Action<NodeIdentity> makeDurable)
     {
@@ -156,8 +156,8 @@ public sealed class BootstrapProtocol
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
     };
 
-    /// <summary>The cluster that this node's disk confirms for its initial cluster. This stays true while another identity is being written, because a
-    /// confirmation only says that its sender was durably forming the cluster at some time.</summary>
+    /// <summary>The id of the cluster that this node has durably confirmed for its list of initial members. The confirmation stays valid while another identity
+    /// is being written, because it only says that the node was durably forming the cluster at some time.</summary>
     private ClusterId ConfirmedCluster =>
         _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _initialMembers)
             ? _identity.Cluster
@@ -260,7 +260,7 @@ public sealed class BootstrapProtocol
 /// <summary>An initial member's next step.</summary>
 public enum BootstrapAction
 {
-    /// <summary>Keep exchanging statuses with the others.</summary>
+    /// <summary>Keep exchanging statuses with the other initial members.</summary>
     Wait,
 
     /// <summary>Make <see cref="BootstrapStep.Identity"/> durable, then call <see cref="BootstrapProtocol.IdentitySynced"/>.</summary>

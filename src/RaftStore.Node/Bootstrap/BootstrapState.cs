@@ -10,14 +10,14 @@ public sealed class BootstrapState
     private readonly PeerInfo _self;
     private readonly PeerDiscovery? _discovery;
 
-    // Under _gate.
+    // The following fields are protected by _gate.
     private Configuration? _initialMembers;
     private NodeIdentity? _identity;
     private bool _joins;
     private ulong _instance;
     private PeerInfo? _member;
 
-    /// <summary>Starts from what is on disk.</summary>
+    /// <summary>Initializes the state from the identity on disk.</summary>
     /// <param name="self">The node's name, incarnation and addresses.</param>
     /// <param name="discovery">DNS discovery; null if the node was configured with initial members or with a cluster to join.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
@@ -49,7 +49,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Describes this node to the sender of a probe. During discovery, it also records the sender as a candidate.</summary>
+    /// <summary>Describes this node to the sender of a probe. During discovery, this method also records the sender as a candidate.</summary>
     /// <param name="senderAddress">The sender's advertised peer address; may be empty.</param>
     public PeerInfo RespondToProbe(string sender, string senderAddress, long nowMs)
     {
@@ -97,8 +97,8 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the protocol can no longer write to disk. The list of initial members is dropped
-    /// unless it is already durable.</summary>
+    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the bootstrap protocol can no longer write to disk. The list of initial members
+    /// is dropped unless it is already durable.</summary>
     public void BootstrapAborted()
     {
         lock (_gate)

@@ -9,13 +9,13 @@ public sealed record BootstrapStatus
     /// <summary>The receiver's name.</summary>
     public required string To { get; init; }
 
-    /// <summary>A random number for each start of the sender. It reveals a restart, and with it a lost disk.</summary>
+    /// <summary>A random number that changes each time the sender starts. It reveals a restart, in which the sender may have lost its disk.</summary>
     public required ulong Incarnation { get; init; }
 
     /// <summary>Increases with every message of one <see cref="Incarnation"/>.</summary>
     public required long Sequence { get; init; }
 
-    /// <summary>The challenge that the receiver must echo for its next message to be trusted.</summary>
+    /// <summary>The challenge that the receiver must echo; otherwise the sender does not trust the receiver's next message.</summary>
     public required ulong Challenge { get; init; }
 
     /// <summary>The last challenge that the sender got from the receiver.</summary>

@@ -13,7 +13,7 @@ public static class InitialCluster
             .Select(member => new Member(new NodeId(++id), member.Name, member.PeerAddress, ClientAddress: "")));
     }
 
-    /// <summary>The member with that name, or null.</summary>
+    /// <summary>The member with the given name, or null.</summary>
     public static Member? FindByName(this Configuration members, string name)
     {
         foreach (Member member in members.Voters)
@@ -27,17 +27,17 @@ public static class InitialCluster
         return null;
     }
 
-    /// <summary>True if both have the same initial members at the same addresses. Client addresses do not count, because <c>--cluster</c> does not give
-    /// them.</summary>
+    /// <summary>True if both configurations have the same initial members at the same addresses. Client addresses are ignored, because <c>--cluster</c> does
+    /// not give them.</summary>
     public static bool AreEqual(Configuration one, Configuration other) =>
         ReferenceEquals(one, other) || DescribeDifference(one, other, "this", "the other") is null;
 
     /// <summary>Describes the first difference between two lists, for an error message.</summary>
-    /// <param name="mine">One list.</param>
-    /// <param name="theirs">The other.</param>
-    /// <param name="me">Whose list <paramref name="mine"/> is.</param>
-    /// <param name="them">Whose list <paramref name="theirs"/> is.</param>
-    /// <returns>Null if they are equal.</returns>
+    /// <param name="mine">The first list.</param>
+    /// <param name="theirs">The second list.</param>
+    /// <param name="me">How the message refers to the owner of <paramref name="mine"/>.</param>
+    /// <param name="them">How the message refers to the owner of <paramref name="theirs"/>.</param>
+    /// <returns>Null if the lists are equal.</returns>
     public static string? DescribeDifference(Configuration mine, Configuration theirs, string me, string them)
     {
         foreach (Member member in mine.Voters)

@@ -8,7 +8,7 @@ public static class NodeName
     /// <summary>The longest name, in characters.</summary>
     public const int MaxLength = 63;
 
-    /// <summary>The rule for names, as the end of an error message.</summary>
+    /// <summary>The naming rule, worded to be appended to an error message.</summary>
     public const string Rule = "use 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or a digit";
 
     private static readonly SearchValues<char> Alphabet = SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-");

@@ -18,7 +18,7 @@ public sealed class PeerDiscovery
     /// <summary>The maximum number of nodes to probe in a round: far more than a cluster can have.</summary>
     public const int MaxProbed = 64;
 
-    /// <summary>How long a node that DNS no longer lists may be silent before it is forgotten, in milliseconds.</summary>
+    /// <summary>A node is forgotten if DNS no longer lists it and it has been silent for this many milliseconds.</summary>
     public const long ForgottenAfterMs = 60_000;
 
     /// <summary>A firm node starts over after this many rounds in which an initial member has a different choice or does not respond.</summary>
@@ -36,7 +36,7 @@ public sealed class PeerDiscovery
     private bool _joins;
     private int _dissentingRounds;
 
-    /// <summary>Starts without a choice.</summary>
+    /// <summary>Starts discovery with no list of initial members chosen yet.</summary>
     /// <param name="peerAddress">This node's peer address, host:port.</param>
     /// <param name="incarnation">A random number for this start of the process.</param>
     /// <param name="expect">The number of initial members; 0 for a node that only joins.</param>
@@ -51,7 +51,7 @@ public sealed class PeerDiscovery
     /// <summary>The number of initial members; 0 for a node that only joins.</summary>
     public int Expect => _expect;
 
-    /// <summary>Returns this node's choice and whether it is firm, and records the sender as a candidate.</summary>
+    /// <summary>Returns the initial members that this node has chosen and whether the choice is firm. Records the sender as a candidate.</summary>
     /// <param name="peerAddress">The sender's advertised peer address; may be empty.</param>
     public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string peerAddress, long nowMs)
     {
@@ -66,7 +66,7 @@ public sealed class PeerDiscovery
         }
     }
 
-    /// <summary>Makes the list this node's permanent choice. Call this once it is recorded in the data directory.</summary>
+    /// <summary>Makes the list this node's permanent choice. Call this once the list is recorded in the data directory.</summary>
     public void Pin(Configuration initialMembers)
     {
         lock (_gate)
@@ -166,7 +166,7 @@ public sealed class PeerDiscovery
             return Release();
         }
 
-        // This is permanent, because the cluster may add this node at any moment from now on.
+        // The decision to join is permanent, because the cluster may add this node at any moment from now on.
         _joins = true;
         _choice = null;
         return new DiscoveryStep(DiscoveryAction.Join, $"cluster {formed[0].Cluster} is formed; asking it to add this node", null,
@@ -236,7 +236,7 @@ public sealed class PeerDiscovery
         return _isPinned || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
     }
 
-    /// <summary>Ends the firm state. The choice stays until the bootstrap is aborted.</summary>
+    /// <summary>Marks this node's choice of initial members as no longer firm. The node keeps the choice until the bootstrap is aborted.</summary>
     private DiscoveryStep Release()
     {
         _isFirm = false;
@@ -327,7 +327,7 @@ public enum DiscoveryAction
     /// <summary>Bootstrap a cluster of <see cref="DiscoveryStep.InitialMembers"/>, or continue doing so.</summary>
     Bootstrap,
 
-    /// <summary>Abort the bootstrap. If its list is already durable, call <see cref="PeerDiscovery.Pin"/>.</summary>
+    /// <summary>Abort the bootstrap. If its list of initial members is already durable, call <see cref="PeerDiscovery.Pin"/>.</summary>
     Release,
 
     /// <summary>Ask the cluster at <see cref="DiscoveryStep.Clients"/> to add this node.</summary>

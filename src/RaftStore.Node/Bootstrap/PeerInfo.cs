@@ -8,7 +8,7 @@ public sealed record PeerInfo
     /// <summary>The node's unique name in the cluster.</summary>
     public required string Name { get; init; }
 
-    /// <summary>How far the node is with bootstrapping or joining.</summary>
+    /// <summary>The node's progress in bootstrapping or joining.</summary>
     public required NodeStage Stage { get; init; }
 
     /// <summary>A random number that changes each time the node starts.</summary>
@@ -17,7 +17,7 @@ public sealed record PeerInfo
     /// <summary>The node's cluster; none until it is formed.</summary>
     public ClusterId Cluster { get; init; }
 
-    /// <summary>The node's id in that cluster.</summary>
+    /// <summary>The node's id in its cluster.</summary>
     public NodeId Id { get; init; }
 
     /// <summary>The advertised peer address, host:port.</summary>
@@ -32,13 +32,13 @@ public sealed record PeerInfo
     /// <summary>The value of <c>--bootstrap-expect</c>; 0 if it is not set.</summary>
     public int Expect { get; init; }
 
-    /// <summary>The list of initial members that the node supports; null if it knows too few nodes.</summary>
+    /// <summary>The initial members that the node has chosen; null if the node has discovered too few nodes to choose.</summary>
     public Configuration? InitialMembers { get; init; }
 
-    /// <summary>True if the node keeps <see cref="InitialMembers"/> until the others disagree.</summary>
+    /// <summary>True if the node has settled on <see cref="InitialMembers"/>, and keeps that list unless other nodes disagree.</summary>
     public bool IsFirm { get; init; }
 
-    /// <summary>The machine's IP addresses in the family that the node does not listen on. DNS may list them, but probes there fail.</summary>
+    /// <summary>The machine's IP addresses in the address family (IPv4 or IPv6) that the node does not listen on. DNS may list them, but probes fail.</summary>
     public IReadOnlyList<string> UnservedAddresses { get; init; } = [];
 
     /// <summary>True if the node's cluster has a learner for the sender of the probe: an operator has added or replaced that member.</summary>

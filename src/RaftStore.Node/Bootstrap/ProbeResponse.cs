@@ -29,7 +29,7 @@ public static class ProbeResponse
     }
 
     /// <summary>Validates an untrusted response and returns the node that it describes.</summary>
-    /// <exception cref="HandshakeException">It is a refusal, or malformed.</exception>
+    /// <exception cref="HandshakeException">The response is a refusal, or is malformed.</exception>
     public static PeerInfo Parse(HandshakeResponse response)
     {
         if (response.Refusal != HandshakeRefusal.None)

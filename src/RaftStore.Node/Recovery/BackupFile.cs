@@ -4,9 +4,9 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Recovery;
 
 /// <summary>A snapshot file outside of a data directory: a backup.</summary>
-/// <param name="Cluster">The cluster that it comes from.</param>
-/// <param name="Metadata">The last entry included, the members, the length.</param>
-/// <param name="Facts">The revision, key count and state hash that it holds.</param>
+/// <param name="Cluster">The cluster that the backup comes from.</param>
+/// <param name="Metadata">The snapshot's last entry, members and length.</param>
+/// <param name="Facts">The revision, key count and state hash of the store in the backup.</param>
 public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, KvSnapshotInfo Facts)
 {
     /// <summary>Reads the whole file and verifies every checksum and the state hash, with only one version in memory at a time.</summary>

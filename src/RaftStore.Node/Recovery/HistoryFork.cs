@@ -3,8 +3,8 @@ namespace RaftStore.Node.Recovery;
 /// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients remember revisions, fencing tokens and lease ids
 /// of the abandoned history, so none of them may be issued again.</summary>
 /// <remarks>The old history may have continued after the backup, and the same backup may have been restored before. Neither is recorded, so the revision is
-/// derived from the wall clock. A later fork starts above an earlier one, unless that one averaged <see cref="RevisionsPerMs"/> revisions per millisecond or
-/// more.</remarks>
+/// derived from the wall clock. A later fork starts above all revisions of an earlier fork, unless the earlier fork averaged <see cref="RevisionsPerMs"/>
+/// revisions per millisecond or more.</remarks>
 public static class HistoryFork
 {
     /// <summary>The error message for a revision that is too high.</summary>
@@ -14,10 +14,10 @@ public static class HistoryFork
     /// restores.</summary>
     public const long MaxRequested = 1L << 50;
 
-    /// <summary>The fallback for a clock that was never set: a week at 1,600 writes a second.</summary>
+    /// <summary>The minimum clock-based revision, in case the clock was never set. It equals a week of 1,600 writes a second.</summary>
     private const long MinClock = 1_000_000_000;
 
-    /// <summary>With this, revisions stay below 10^14 until 2040. Lua 5.1 prints larger numbers with an exponent, and some etcd clients use it.</summary>
+    /// <summary>At this rate, revisions stay below 10^14 until 2040. Some etcd clients use Lua 5.1, which prints larger numbers with an exponent.</summary>
     private const long RevisionsPerMs = 200;
 
     /// <summary>The start of 2025, in Unix milliseconds.</summary>
@@ -30,7 +30,7 @@ public static class HistoryFork
     /// <returns>Null if the result would exceed <see cref="BumpRevisionCommand.MaxRevision"/>, or the bump exceeds <see cref="MaxRequested"/>.</returns>
     public static long? Above(long last, long unixTimeMs, long? bump = null)
     {
-        // A history that is ahead of the clock must also continue from a different number each time.
+        // Even if the old revision is ahead of the clock, each fork must start at a different revision.
         long clock = Math.Max(MinClock, (unixTimeMs - EpochMs) * RevisionsPerMs);
         Int128 above = bump is null && clock > Math.Max(last, MinClock) ? clock : (Int128)last + (bump ?? clock);
         return above > BumpRevisionCommand.MaxRevision || bump > MaxRequested ? null : (long)above;

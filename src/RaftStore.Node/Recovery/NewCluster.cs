@@ -5,21 +5,21 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>A new cluster with one member, made from the state of another cluster: from a backup, or from what is left of a lost one.</summary>
+/// <summary>A new cluster with one member, made from the state of another cluster: from a backup, or from a surviving node after quorum loss.</summary>
 /// <remarks>The new cluster id keeps out every member and file of the old cluster. The revision continues as <see cref="HistoryFork"/> chooses, and all earlier
-/// revisions are compacted, so clients that remember one must read the store again.</remarks>
+/// revisions are compacted, so clients that hold an old revision must read the store again.</remarks>
 /// <param name="Cluster">The new cluster's id.</param>
 /// <param name="Name">The name of its only member.</param>
 /// <param name="PeerAddress">That member's peer address, host:port.</param>
-/// <param name="Index">The index of its snapshot.</param>
-/// <param name="Revision">Its first revision.</param>
+/// <param name="Index">The index of the new cluster's snapshot.</param>
+/// <param name="Revision">The new cluster's first revision.</param>
 public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddress, long Index, long Revision)
 {
     /// <summary>The help for <c>--bump-revision</c>.</summary>
     public const string BumpHelp = "Raise the revision by exactly N. Default: above every revision of the old cluster and of earlier restores, "
         + "which needs a correct clock.";
 
-    /// <summary>The only member's id. Ids must not be reused within a cluster, but this is a new one.</summary>
+    /// <summary>The only member's id. Ids must not be reused within a cluster, but this cluster is new.</summary>
     private static readonly NodeId OnlyMember = new(1);
 
     /// <summary>The command line that starts the member. Unless its address is a loopback address, a line about TLS follows.</summary>
@@ -36,9 +36,9 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
     }
 
     /// <summary>Plans a new cluster with a random id.</summary>
-    /// <param name="last">The last index and revision that are known of the old cluster.</param>
+    /// <param name="last">The old cluster's last known index and revision.</param>
     /// <param name="unixTimeMs">The wall clock.</param>
-    /// <param name="bump">How far to raise both, at least 0; null to let <see cref="HistoryFork"/> choose.</param>
+    /// <param name="bump">How far to raise the index and the revision, at least 0; null to let <see cref="HistoryFork"/> choose.</param>
     /// <returns>Null if the revision would be too high.</returns>
     public static NewCluster? Create(string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
     {
@@ -49,11 +49,11 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
             : null;
     }
 
-    /// <summary>Creates the data directory of the only member: a snapshot of the state, an empty log, and last the identity, so that a node refuses
-    /// to start from an unfinished directory.</summary>
+    /// <summary>Creates the data directory of the only member: a snapshot of the state, an empty log, and last the identity, so that a node refuses to start
+    /// from an unfinished directory.</summary>
     /// <param name="path">An empty directory, or one that does not exist.</param>
     /// <param name="store">The state. Its revision is raised, and it must not be used afterwards.</param>
-    /// <param name="term">The term of its last entry.</param>
+    /// <param name="term">The term of the last entry applied to the store.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
     /// <exception cref="StorageIoException">The disk is full or failed. The unfinished directory must be removed; no node starts from it.</exception>
     public void Write(IFileSystem files, string path, KvStore store, long term)

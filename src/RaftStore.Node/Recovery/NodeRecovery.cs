@@ -47,7 +47,7 @@ public static class NodeRecovery
             throw;
         }
 
-        // An older snapshot is left over if the previous run ended while sending it.
+        // An older snapshot is left over if the previous run ended while sending it to a follower.
         snapshots.DeleteOlder();
         RaftInitialState initial = new()
         {
@@ -65,7 +65,7 @@ public static class NodeRecovery
             found);
     }
 
-    /// <summary>The checkpoint that a replay must match. A quarantined node has none: what it recorded is known to be wrong.</summary>
+    /// <summary>The checkpoint that a replay must match. A quarantined node has no checkpoint, because its recorded hash is known to be wrong.</summary>
     internal static Checkpoint ReadCheckpoint(IFileSystem files, DataDirectory directory, NodeIdentity identity)
         => directory.Quarantine.Read() is null ? CheckpointFile.Read(files, directory.WalPath, identity.Cluster) : default;
 

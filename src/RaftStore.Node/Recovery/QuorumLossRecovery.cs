@@ -2,8 +2,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>The state that one data directory holds of a cluster that has permanently lost its quorum. It is read without starting a node or changing any
-/// file.</summary>
+/// <summary>The state in one surviving data directory of a cluster that has permanently lost its quorum. The directory is read without starting a node or
+/// changing any file.</summary>
 public sealed record QuorumLossRecovery
 {
     /// <summary>The maximum number of entries in <see cref="Skipped"/>.</summary>
@@ -21,13 +21,13 @@ public sealed record QuorumLossRecovery
     /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
     public required EntryId Snapshot { get; init; }
 
-    /// <summary>The last durable entry here. Nothing is known about later ones.</summary>
+    /// <summary>The last durable entry in this node's log. Whether other nodes had later entries is unknown.</summary>
     public required EntryId Last { get; init; }
 
-    /// <summary>The last entry that this node knew to be committed. Nodes learn this late, so later entries may be committed too.</summary>
+    /// <summary>The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be committed too.</summary>
     public required long CommitIndex { get; init; }
 
-    /// <summary>The last entry that this node is known to have applied when it ran; 0 if none is.</summary>
+    /// <summary>The last entry that this node is known to have applied when it ran; 0 if no entry is known to be applied.</summary>
     public long AppliedIndex { get; init; }
 
     /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
@@ -48,13 +48,13 @@ public sealed record QuorumLossRecovery
     /// <summary>How many of all skipped entries are client requests.</summary>
     public required long SkippedRequests { get; init; }
 
-    /// <summary>The state with all entries applied that were not skipped. This includes entries not known to be committed, because they may have been
+    /// <summary>The state after applying every entry that was not skipped. This includes entries not known to be committed, because they may have been
     /// acknowledged.</summary>
     public required KvStore Store { get; init; }
 
     /// <summary>Reads a directory of a formed cluster.</summary>
-    /// <param name="beforeIndex">The first entry to skip; all later ones are skipped too. What the snapshot holds cannot be skipped.</param>
-    /// <exception cref="DataDirectoryException">Something in it is damaged, or its cluster was never formed.</exception>
+    /// <param name="beforeIndex">The first entry to skip; all later ones are skipped too. Entries in the snapshot cannot be skipped.</param>
+    /// <exception cref="DataDirectoryException">A file in the directory is damaged, or its cluster was never formed.</exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static QuorumLossRecovery Read(IFileSystem files, DataDirectory directory, long beforeIndex = long.MaxValue)
     {
@@ -107,7 +107,7 @@ public sealed record QuorumLossRecovery
         }
     }
 
-    /// <summary>Makes a new cluster with one member in the same directory, and keeps the old data next to it. A crash leaves one or the other.</summary>
+    /// <summary>Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old data or the new cluster.</summary>
     /// <param name="directory">The directory, still locked.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the exchange.</exception>
     public void Replace(IFileSystem files, DataDirectory directory, NewCluster plan)

@@ -2,8 +2,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>Applies the log to the state of a snapshot while the log is being read. Each batch is forgotten once applied, except for the last ones,
-/// which followers may still need. So startup takes no more memory than the running node did. One thread at a time.</summary>
+/// <summary>Applies the log to the state of a snapshot while the log is being read. Each batch is discarded once applied, except for the most recent batches,
+/// which followers may still need. So startup takes no more memory than the running node did. Not thread-safe.</summary>
 internal sealed class StateReplay
 {
     private readonly Queue<EntryBatch> _kept = new();
@@ -55,12 +55,12 @@ internal sealed class StateReplay
     /// <summary>The index of the first entry to skip, and the callback that receives each skipped entry.</summary>
     public (long Index, Action<Entry> OnSkipped) Stop { get; init; } = (long.MaxValue, static _ => { });
 
-    /// <summary>How the replay differs from the <see cref="Checkpoint"/>; null if it does not, or has not reached it.</summary>
+    /// <summary>How the replayed state differs from the <see cref="Checkpoint"/>; null if they match, or the replay has not reached the checkpoint.</summary>
     public string? Mismatch { get; private set; }
 
-    /// <summary>Applies the log's tail up to the <see cref="Checkpoint"/>. Its entry was applied before, so it is committed, and so is everything before it.
-    /// The log itself only records a commit with the next write.</summary>
-    /// <returns>What is left of the log.</returns>
+    /// <summary>Applies the log's tail up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's entry, so that entry and all earlier ones
+    /// are committed. The log itself only records a commit with the next write.</summary>
+    /// <returns>The part of the log that is not applied yet.</returns>
     public RecoveredLog ApplyUpToCheckpoint(RecoveredLog log)
     {
         List<EntryBatch> tail = [.. log.Batches];
@@ -91,7 +91,7 @@ internal sealed class StateReplay
             }
         }
 
-        // Dropped versions are reclaimed only after publishing.
+        // The store reclaims the memory of dropped versions only after Publish.
         Store.Publish();
         Applied = batch.Last;
         if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index)

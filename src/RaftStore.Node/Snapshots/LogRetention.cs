@@ -2,22 +2,22 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides how much of the log to keep for followers although a snapshot covers it. Event loop only.</summary>
+/// <summary>Decides how much of the log that a snapshot already covers is kept for slow followers. Event loop only.</summary>
 internal sealed class LogRetention(LoopContext context, LogState log)
 {
-    /// <summary>How often the log drops what followers no longer need.</summary>
+    /// <summary>The interval at which log entries that followers no longer need are released.</summary>
     public const long ReleaseMs = 1_000;
 
-    // For each follower, the last entry of the snapshot that it has installed: it continues from there, whatever else is known about it. There is at most one
-    // entry per member, because ids are never reused and members that left are forgotten.
+    // For each follower, the last entry of the snapshot that it has installed. The follower continues from there, even if its match index is lower. The
+    // dictionary stays small, because ids are never reused and members that left are removed.
     private readonly Dictionary<NodeId, long> _installed = [];
     private long _releasedAfter;
     private long _nextReleaseMs;
 
-    /// <summary>Followers that are being sent a snapshot, with its last entry.</summary>
+    /// <summary>Maps each follower that is being sent a snapshot to the index of that snapshot's last entry.</summary>
     public Dictionary<NodeId, long> InTransfer { get; } = [];
 
-    /// <summary>Nothing before this entry can be read for followers, because the log is damaged on disk; 0 if it is not.</summary>
+    /// <summary>Entries before this index cannot be read for followers, because the log is damaged on disk; 0 if the log is intact.</summary>
     public long DamagedBeforeIndex { get; private set; }
 
     /// <summary>Records that a follower has installed its snapshot.</summary>
@@ -33,7 +33,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// <summary>Drops the log up to an entry that a durable snapshot covers, except for what a follower needs.</summary>
     public void Purge(long coveredIndex) => log.Purge(coveredIndex, NeededAfter());
 
-    /// <summary>Releases retained log segments as soon as the followers have them, without waiting for the next snapshot.</summary>
+    /// <summary>Releases retained log segments as soon as the followers have received their entries, without waiting for the next snapshot.</summary>
     public void ReleaseWhenDue(long coveredIndex)
     {
         if (context.NowMs < _nextReleaseMs || log.BaseIndex >= coveredIndex)
@@ -50,9 +50,8 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         }
     }
 
-    /// <summary>The entry after which followers need the log: the last one that the slowest follower has, or will have with the snapshot on its way.
-    /// A follower that needs entries which are already gone does not count. It will get a snapshot when it comes back, so keeping the log for it would be
-    /// useless.</summary>
+    /// <summary>The index after which followers still need the log: the slowest follower's last entry, or the last entry of the snapshot being sent to it. A
+    /// follower that needs already purged entries is ignored, because it will get a snapshot anyway.</summary>
     private long NeededAfter()
     {
         long index = long.MaxValue;

@@ -31,8 +31,8 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     /// <summary>Sends a follower a snapshot, because the log on disk no longer has the entries that it needs.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Handles a member's request for this leader's state. The member repeats it if nothing arrives; a transfer in progress then resumes at the
-    /// member's offset.</summary>
+    /// <summary>Handles a member's request for this leader's state. The member retries the request if no chunk arrives; a transfer in progress then resumes at
+    /// the member's offset.</summary>
     private void Handle(StateRequest request)
     {
         bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);
@@ -42,7 +42,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         }
     }
 
-    /// <summary>Handles a follower's response, which the core has seen too.</summary>
+    /// <summary>Handles a follower's response. The Raft core receives the same response.</summary>
     private void Handle(InstallSnapshotResponse response)
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)
@@ -89,7 +89,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     {
         if (scheduler.Provide(minIndex) is not { } index)
         {
-            // The core will ask for it again.
+            // No snapshot is available now. The Raft core will request one again.
             context.Core.SnapshotSendingEnded(peer);
             return;
         }

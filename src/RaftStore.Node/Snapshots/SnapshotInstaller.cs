@@ -11,8 +11,8 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    /// <summary>The lowest index at which a snapshot is useful. The state reaches lower indexes by itself, and a file older than the newest one would be
-    /// deleted at once.</summary>
+    /// <summary>The lowest index at which a received snapshot is useful. This node reaches lower indexes by applying its own log, and a snapshot older than its
+    /// newest snapshot would be deleted at once.</summary>
     public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
 
     public override void Register(InputRouter inputs)
@@ -31,7 +31,7 @@ internal sealed class SnapshotInstaller(
     {
         scheduler.RecordLatest(received.Metadata);
 
-        // A node that has become leader has all these entries in its log, and must keep its state.
+        // A node that has become leader has all of the snapshot's entries in its log, and must keep its state.
         if (!context.IsLeader && context.Core.InstallSnapshot(received.Metadata))
         {
             Load(received.Metadata);
@@ -43,8 +43,8 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    /// <summary>Replaces this node's corrupt state with the leader's snapshot, which reaches at least as far. The log changes only if the snapshot is beyond
-    /// the commit index.</summary>
+    /// <summary>Replaces this node's corrupt state with the leader's snapshot, which is at least as recent as that state. The log changes only if the snapshot
+    /// is beyond the commit index.</summary>
     public void Replace(SnapshotReceived received)
     {
         SnapshotMetadata snapshot = received.Metadata;
@@ -84,7 +84,7 @@ internal sealed class SnapshotInstaller(
         context.RefusedSnapshot = refused;
     }
 
-    // Drop this state before loading the other: memory may not hold two. After a crash, the node finds the snapshot and the log after it.
+    // Drop the old state first, because two states may not fit in memory. After a crash, the node recovers from the snapshot and the log after it.
     private void Load(SnapshotMetadata snapshot)
     {
         context.Loading = new SnapshotLoad(snapshot.LastIncluded, LoadedBytes: 0, snapshot.LengthBytes);

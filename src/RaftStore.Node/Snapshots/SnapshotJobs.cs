@@ -14,7 +14,7 @@ internal sealed record SendJob(NodeId Peer, long Term, long MinIndex);
 /// <summary>A follower has acknowledged an offset in the snapshot file.</summary>
 internal sealed record ChunkAcknowledged(InstallSnapshotResponse Response);
 
-/// <summary>The snapshot connection to a follower was reopened, so everything in flight is lost.</summary>
+/// <summary>The snapshot connection to a follower was reopened, so all chunks in flight are lost.</summary>
 internal sealed record ResendJob(NodeId Peer);
 
 /// <summary>Stop sending, because this node no longer leads.</summary>
@@ -24,19 +24,19 @@ internal sealed record CancelSends;
 internal sealed record CancelOldSends;
 
 /// <summary>Store a chunk that the core has accepted, or that belongs to the repair of a quarantined node.</summary>
-/// <param name="Replaces">True if the snapshot may replace one at the same index, because that one is corrupt.</param>
+/// <param name="Replaces">True if the received snapshot may replace a corrupt local snapshot at the same index.</param>
 internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
 
 /// <summary>Mark this node as quarantined.</summary>
 internal sealed record MarkJob(QuarantineInfo Note);
 
-/// <summary>Remove that mark.</summary>
+/// <summary>Remove this node's quarantine marker.</summary>
 internal sealed record UnmarkJob;
 
-/// <summary>The mark is durable, or could not be written because the disk is full.</summary>
+/// <summary>The quarantine marker is durable, or could not be written because the disk is full.</summary>
 internal sealed record QuarantineMarked(bool IsDurable);
 
-/// <summary>The mark is durably removed.</summary>
+/// <summary>The quarantine marker is durably removed.</summary>
 internal sealed record QuarantineUnmarked;
 
 /// <summary>A snapshot is written and durable.</summary>
@@ -49,26 +49,26 @@ internal sealed record SnapshotNotSaved(SnapshotMetadata Metadata);
 internal sealed record ChunkReady(NodeId Peer, long Term, PeerFrame Frame, SnapshotTransfer Progress);
 
 /// <summary>Sending to a follower has ended.</summary>
-/// <param name="IsInstalled">True if the follower has it; false if the transfer was abandoned.</param>
+/// <param name="IsInstalled">True if the follower has installed the snapshot; false if the transfer was abandoned.</param>
 internal sealed record SendEnded(NodeId Peer, long Term, bool IsInstalled);
 
-/// <summary>How much of a snapshot has been received, for its sender.</summary>
+/// <summary>How much of a snapshot has been received. The event loop reports this progress to the sender.</summary>
 /// <param name="IsChecking">True while the complete snapshot is being checked.</param>
 internal sealed record ReceiveProgress(NodeId Sender, long Term, EntryId LastIncluded, long NextOffsetBytes, bool IsChecking);
 
 /// <summary>The disk has no space for an incoming snapshot.</summary>
-/// <param name="NeededBytes">How much it needs.</param>
+/// <param name="NeededBytes">The disk space that the snapshot needs.</param>
 internal sealed record SnapshotNeedsSpace(long NeededBytes);
 
 /// <summary>A received snapshot is complete, checked, and durable under its final name. The event loop must respond with <see cref="LoadJob"/> or
-/// <see cref="SkipJob"/> before it gets the next one.</summary>
+/// <see cref="SkipJob"/> before it gets the next snapshot.</summary>
 internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>
 /// <param name="Dropped">The old state, to free first; null if there is none.</param>
 internal sealed record LoadJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
-/// <summary>Do not load the last received snapshot, because this node has committed as much by itself.</summary>
+/// <summary>Do not load the last received snapshot, because this node already has its entries in the log.</summary>
 internal sealed record SkipJob;
 
 /// <summary>How much of a snapshot is loaded.</summary>

@@ -4,7 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Loads the state from a received snapshot, after the event loop has dropped the old one: memory holds only one. Snapshot thread only.</summary>
+/// <summary>Loads the state from a received snapshot. The event loop drops the old state first, because two may not fit in memory. Snapshot thread
+/// only.</summary>
 internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     /// <summary>Bytes between two progress reports.</summary>
@@ -33,9 +34,9 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         _reportedBytes = 0;
     }
 
-    /// <summary>Loads the next piece. After the last one, passes the state to the event loop.</summary>
-    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. There is no state to go back to, so the node
-    /// must stop.</exception>
+    /// <summary>Loads the next piece of the snapshot. After the last piece, passes the state to the event loop.</summary>
+    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. There is no state to go back to, so the node must
+    /// stop.</exception>
     public void LoadNext()
     {
         LoadJob job = _job!;

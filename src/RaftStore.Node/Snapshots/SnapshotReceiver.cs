@@ -5,7 +5,7 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Assembles a snapshot from a leader and verifies it, including the state hash, with one version in memory at a time. Only then does the file get its
-/// final name, so that one damaged on the way, or by the sender's memory, can never prevent a start. Snapshot thread only.</summary>
+/// final name, so a snapshot corrupted in transit or in the sender's memory can never prevent a restart. Snapshot thread only.</summary>
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     private InstallSnapshot? _checked;
@@ -13,8 +13,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     private bool _replaces;
     private bool _isUndecided;
 
-    /// <summary>True if there is a received snapshot to check. While the event loop decides about the previous one, the next has to wait: it would replace that
-    /// one on disk, and the event loop may already have dropped the node's state for it.</summary>
+    /// <summary>True if a received snapshot can be checked now. It must wait until the event loop has decided whether to load the previous snapshot. Otherwise
+    /// it would replace the previous file on disk, which the event loop may already have dropped the node's state to load.</summary>
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
@@ -33,13 +33,13 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 
         if (!job.Replaces && chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
         {
-            // A duplicate of a snapshot that is already complete. The sender is acknowledged once it is installed.
+            // The chunk belongs to a snapshot that is already complete. The sender gets its acknowledgement once the snapshot is installed.
             return;
         }
 
         if (store.MissingBytes(chunk.Snapshot) > 0)
         {
-            // No response: the sender repeats the chunk, and eventually gives up. A part of the file would only take space from the log.
+            // Send no response: the sender retries the chunk and eventually gives up. A partial file would only take disk space from the log.
             inputs.AddEvent(new SnapshotNeedsSpace(chunk.Snapshot.LengthBytes));
             return;
         }
@@ -57,11 +57,11 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
-            // Something else took the space in the meantime. When the next chunk comes, the space is checked again.
+            // The disk filled up after the check above. The free space is checked again when the next chunk arrives.
         }
     }
 
-    /// <summary>Checks the next piece. After the last one, makes the file durable under its final name and tells the event loop.</summary>
+    /// <summary>Checks the next piece of the snapshot. After the last piece, makes the file durable under its final name and tells the event loop.</summary>
     public void CheckNext()
     {
         InstallSnapshot whole = _checked!;
@@ -86,7 +86,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
     }
 
-    /// <summary>The event loop has decided about the last snapshot. The next may be checked once that one is loaded.</summary>
+    /// <summary>Records that the event loop has decided whether to load the last snapshot. The next snapshot may be checked after that load.</summary>
     public void Decided() => _isUndecided = false;
 
     private void BeginChecking(InstallSnapshot last, bool replaces)
@@ -112,7 +112,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         _checked = null;
     }
 
-    /// <summary>Drops a snapshot that was damaged on the way, on this disk or in the sender's memory. It is requested again.</summary>
+    /// <summary>Discards a snapshot that was corrupted in transit, on this disk or in the sender's memory, and asks the sender to start over.</summary>
     private void Refuse(InstallSnapshot chunk, Exception damage)
     {
         EndChecking();

@@ -18,7 +18,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
             using SnapshotFileWriter writer = store.Create(job.Metadata);
             reader.WriteSnapshot(writer, new Pacer(rate, WaitUntil, job.Space, nowMs).Progress);
 
-            // Release the versions before the sync, which may be slow.
+            // Release the versions that the reader pins before the sync, which may be slow.
             reader.Dispose();
             return writer.Commit();
         }
@@ -31,7 +31,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
     /// <summary>Limits how fast one snapshot is written.</summary>
     private sealed class Pacer(RateLimit rate, Func<long, long>? waitUntil, SnapshotSpace space, long nowMs)
     {
-        /// <summary>Shorter waits are accumulated, because on a busy machine each wait also costs a scheduling delay.</summary>
+        /// <summary>The shortest wait. Shorter waits are added up, because on a busy machine each wait also costs a scheduling delay.</summary>
         private const long MinWaitMs = 20;
 
         private long _nowMs = nowMs;

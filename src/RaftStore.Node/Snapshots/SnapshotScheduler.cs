@@ -7,28 +7,28 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable one. Event loop only.</summary>
 internal sealed class SnapshotScheduler : LoopComponent
 {
-    /// <summary>How long to wait before the next snapshot if one failed for lack of space or was taken on a full disk. It also gives an operator time
-    /// to free space.</summary>
+    /// <summary>The delay before the next snapshot, if the last snapshot failed for lack of space or was taken on a full disk. The delay also gives an operator
+    /// time to free space.</summary>
     private const long RetryMs = 10_000;
 
     /// <summary>How long to wait before the next snapshot, so that the log can be purged and the disk checked again first.</summary>
     private const long SettleMs = 2_000;
 
-    /// <summary>How long to keep space free for another node's snapshot after it was last refused for lack of space. The sender tries again sooner than
-    /// this.</summary>
+    /// <summary>After an incoming snapshot is refused for lack of space, disk space is reserved for it for this long. The sender retries within this
+    /// time.</summary>
     private const long IncomingReserveMs = 5_000;
 
     /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
     private const long CheckIntervalMs = 50;
 
-    /// <summary>In a burst of writes, such as an import, the log may take this many times longer to replay. A snapshot would slow the burst down, and be
-    /// out of date at once.</summary>
+    /// <summary>During a burst of writes, such as an import, the replay cost that triggers a snapshot is multiplied by this factor. A snapshot would slow the
+    /// burst down, and be out of date at once.</summary>
     private const int BurstFactor = 4;
 
-    /// <summary>Writes are a burst if they would make a snapshot due within this time, in milliseconds.</summary>
+    /// <summary>Writes count as a burst if, at their current rate, a snapshot would be due within this many milliseconds.</summary>
     private const long BurstWindowMs = 20_000;
 
-    /// <summary>A burst ends after this much time without such a rate, in milliseconds.</summary>
+    /// <summary>A burst ends once the write rate has been below the burst threshold for this many milliseconds.</summary>
     private const long BurstPauseMs = 1_000;
 
     private readonly LoopContext _context;
@@ -79,15 +79,15 @@ internal sealed class SnapshotScheduler : LoopComponent
     private bool IsSlowToReplay => _applier.Store is { } store
         && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2) * (_context.NowMs < _burstEndMs ? BurstFactor : 1);
 
-    /// <summary>True if the newest snapshot is more than twice as long as a new one would be. The new one also fits on smaller disks.</summary>
+    /// <summary>True if a new snapshot would be less than half the size of the latest snapshot, and so would fit on followers with less disk space.</summary>
     private bool IsMuchSmallerNow => _applier.Store is { } store && store.SnapshotBytes < _latestBytes / 2 && _applier.Last.Index > LatestIndex && KnowsMembers
         && _context.NowMs >= _notBeforeMs;
 
-    /// <summary>True if so much was deleted since the last attempt that the next one is worth it at once.</summary>
+    /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False on a node that joined, until it has applied a configuration entry. The members that it was given when it joined belong to a later entry,
-    /// and must not be in an earlier snapshot.</summary>
+    /// <summary>False on a node that joined, until it has applied a configuration entry. The member list that the node received on joining comes from a later
+    /// entry, so it must not be saved in a snapshot at an earlier index.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -105,7 +105,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         _retention.ReleaseWhenDue(LatestIndex);
         _saving?.Space.IsUrgent = _applier.IsMemoryShort && _applier.Store!.HasGarbage;
 
-        // The next store counts its steps from 0.
+        // While a snapshot is being loaded there is no store. The new store will count its steps from 0.
         _savedSteps = _applier.Store is null ? 0 : _savedSteps;
         if (_context.NowMs >= _nextCheckMs && _applier.Store is { } store)
         {
@@ -113,7 +113,7 @@ internal sealed class SnapshotScheduler : LoopComponent
             bool isBurst = (store.Steps - _checkedSteps) * (BurstWindowMs / CheckIntervalMs) > _context.Options.SnapshotSteps;
             (_checkedSteps, _burstEndMs) = (store.Steps, isBurst ? _context.NowMs + BurstPauseMs : _burstEndMs);
 
-            // What is accepted but not yet applied will be part of the state.
+            // Entries that are accepted but not yet applied will add to the size of the state.
             long stateBytes = store.SnapshotBytes + _context.Core.UnappliedBytes;
             long neededBytes = (_saving?.Space ?? SpaceFor(stateBytes)).NeededBytes(stateBytes, _context.Options.LogReserveBytes);
             _log.LeaveFree(_context.NowMs < _incoming.UntilMs ? Math.Max(neededBytes, _incoming.Bytes) : neededBytes);
@@ -129,10 +129,10 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>True if <see cref="Provide"/> can take a snapshot now, or need not.</summary>
+    /// <summary>True if <see cref="Provide"/> can use the existing snapshot, or can take a new snapshot now.</summary>
     public bool CanProvide(long minIndex) => minIndex <= _applier.Last.Index && (minIndex <= LatestIndex || _context.NowMs >= _notBeforeMs);
 
-    /// <summary>Makes sure that there is a snapshot up to that entry or a later one.</summary>
+    /// <summary>Ensures that a snapshot covers the log at least up to <c>minIndex</c>.</summary>
     /// <returns>The last entry of the existing snapshot, or of the one being taken; null if none can be taken now.</returns>
     public long? Provide(long minIndex)
     {
@@ -155,7 +155,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>Records a snapshot that is durable under its final name.</summary>
-    /// <param name="replaces">True if it counts as the newest one even if the previous one reached just as far.</param>
+    /// <param name="replaces">True to record the snapshot as the newest even if its index is not higher than the previous snapshot's.</param>
     public void RecordLatest(SnapshotMetadata metadata, bool replaces = false)
     {
         if (replaces || metadata.LastIncluded.Index > LatestIndex)
@@ -172,7 +172,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         _context.Counters.SnapshotsTaken++;
         if (_log.IsDiskFilling)
         {
-            // First purge the log, and check how much space that has freed.
+            // Delay the next snapshot until the log is purged and the free space has been checked again.
             _notBeforeMs = Math.Max(_notBeforeMs, _context.NowMs + SettleMs);
             _worker.Enqueue(new CancelOldSends());
         }
@@ -189,7 +189,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         _notBeforeMs = _context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
         if (canReleaseLog)
         {
-            // The log retained for followers may have used up the space. They can get a snapshot instead, but without a new one this node's log only grows.
+            // Entries retained for followers may have filled the disk. Release them: followers can get a snapshot, and the log cannot shrink without one.
             _log.Release(LatestIndex, long.MaxValue);
         }
     }
@@ -205,14 +205,14 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Handles damage in a part of the log that is applied. A snapshot replaces it, and nothing is read from there for followers.</summary>
+    /// <summary>Handles damage in the applied part of the log. A new snapshot will cover that part, and followers are no longer served from it.</summary>
     private void Handle(DamagedLog damaged)
     {
         _context.DamagedLog = damaged;
         _retention.Damaged(damaged, LatestIndex);
     }
 
-    /// <summary>The current state with its metadata; null if it must not be used.</summary>
+    /// <summary>Captures the current state with its metadata. Returns null if the state must not be used.</summary>
     private CapturedState? Capture(ReaderKind kind) => _context.StateRefusal == RefusalReason.None && _applier.Store?.OpenReader(kind) is { } reader
         ? new(reader, new SnapshotMetadata(_applier.Last, _applier.ClusterTimeMs, _context.Core.AppliedConfiguration, LengthBytes: 0), _applier.Dropped)
         : null;
@@ -238,7 +238,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>The disk space for a snapshot of this size.</summary>
     private SnapshotSpace SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
-    // A follower may have needed a newer snapshot meanwhile, which is then still being written.
+    // Clear _saving only if it is this snapshot. A newer snapshot may have been started for a follower in the meantime.
     private void Ended(SnapshotMetadata metadata)
     {
         _saving = _saving?.Metadata.LastIncluded == metadata.LastIncluded ? null : _saving;

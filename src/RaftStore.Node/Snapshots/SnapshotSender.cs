@@ -5,25 +5,24 @@ namespace RaftStore.Node.Snapshots;
 
 /// <summary>Sends one snapshot to one follower, with a window of chunks. It resumes at the offset that the follower acknowledges. Snapshot thread
 /// only.</summary>
-/// <remarks>After a silence, the sender probes the follower by sending the last byte again. An open connection is reliable and ordered, so the response shows
-/// whether everything before that byte has arrived. For example, if the follower has 3 MiB of the 4 MiB sent before the probe, the fourth was lost and is
-/// resent.</remarks>
+/// <remarks>If the follower stops responding, the sender probes the follower by sending the last byte again. An open connection is reliable and ordered, so the
+/// response shows whether everything before that byte has arrived. For example, if the follower has 3 MiB of the 4 MiB sent before the probe, the last MiB was
+/// lost and is resent.</remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
     /// <summary>Chunks in flight: enough to keep the follower's disk busy during a round trip.</summary>
     private const int WindowChunks = 4;
 
-    /// <summary>The follower is probed after this much silence. A probe costs a few hundred bytes.</summary>
+    /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The delay doubles with each probe, up to this. It also bounds how late the sender learns that the snapshot is installed.</summary>
+    /// <summary>The maximum delay between probes; the delay doubles with each probe. It also bounds how late the sender learns of the installation.</summary>
     private const long MaxProbeMs = 1_000;
 
-    /// <summary>The leader stops sending to a follower that is silent for this long. If it is alive, the core will ask for a snapshot again.</summary>
+    /// <summary>The leader stops sending to a follower that is silent for this long. If the follower is alive, the core requests a snapshot again.</summary>
     private const long SilentMs = 30_000;
 
-    /// <summary>The leader also stops sending to a follower that responds but makes no progress for this long. Loading the largest snapshot takes
-    /// less.</summary>
+    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. Even the largest snapshot loads faster.</summary>
     private const long StuckMs = 600_000;
 
     // For each probe without a response: the offset that had been sent before it.
@@ -62,16 +61,16 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>True if a probe is due, or the window allows another chunk.</summary>
     public bool CanSend => _isProbing || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
 
-    /// <summary>True if the follower dropped the complete snapshot, because it was damaged on the way, on its disk, or here.</summary>
+    /// <summary>True if the follower discarded the complete snapshot, because it was corrupted in transit or on either node.</summary>
     public bool IsRefused => _ackedOffset == 0 && _nextOffset == LengthBytes;
 
-    /// <summary>True if the follower dropped what it had, because it was damaged or its disk is full.</summary>
+    /// <summary>True if the follower discarded the data that it had received, because the data was corrupt or the follower's disk is full.</summary>
     public bool MustRestart => _ackedOffset == 0 && _maxHeldOffset > 0;
 
     /// <summary>True once this node's own file has been read completely and found intact.</summary>
     public bool IsVerified { get; set; }
 
-    /// <summary>True if the follower has installed it, or does not need it.</summary>
+    /// <summary>True if the follower has installed the snapshot, or does not need it.</summary>
     public bool IsInstalled => _heldOffset == LengthBytes && !_isChecking;
 
     public SnapshotTransfer Progress => new(_heldOffset, LengthBytes);
@@ -99,7 +98,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     }
 
     /// <summary>Records that the follower has the file up to <paramref name="offset"/>, without a gap.</summary>
-    /// <param name="isChecking">True while it has the complete file but has not installed it yet.</param>
+    /// <param name="isChecking">True while the follower has the complete file but has not installed it yet.</param>
     public void Acknowledged(long offset, bool isChecking, long nowMs)
     {
         _lastAckMs = nowMs;
@@ -122,7 +121,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
         _isLost |= !isExplained && !_isResent && !isChecking;
     }
 
-    /// <summary>Resends lost parts, and probes after a silence.</summary>
+    /// <summary>Resends lost chunks, and probes a follower that has stopped responding.</summary>
     public void Tick(long nowMs)
     {
         if (_isLost)

@@ -13,7 +13,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     /// <summary>True if a chunk can be sent now.</summary>
     public bool CanSend(long nowMs) => rate.IsOpen(nowMs) && _sends.Exists(send => send.CanSend);
 
-    /// <summary>Starts sending the newest snapshot, or reports failure if the follower has no use for it.</summary>
+    /// <summary>Starts sending the newest snapshot, or reports failure if that snapshot is too old for the follower.</summary>
     public void Begin(SendJob job, long nowMs)
     {
         _sends.RemoveAll(send => send.Peer == job.Peer);
@@ -75,7 +75,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         }
     }
 
-    /// <summary>Sends again what was lost when the connection to a follower was reopened.</summary>
+    /// <summary>Resends the chunks that were lost when the connection to a follower was reopened.</summary>
     public void Resend(NodeId peer, long nowMs) => _sends.Find(send => send.Peer == peer)?.Resend(nowMs);
 
     /// <summary>Stops sending, because this node no longer leads.</summary>
@@ -85,7 +85,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         DropOldFiles();
     }
 
-    /// <summary>Deletes older snapshots that are not being sent, because there is a newer one.</summary>
+    /// <summary>Call this after a new snapshot is written. Deletes the older snapshots that are not being sent.</summary>
     public void SnapshotWritten() => DropOldFiles();
 
     /// <summary>Gives up sending older snapshots, because the disk needs their space. The followers get the newest one.</summary>

@@ -1,9 +1,9 @@
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>The disk space that one snapshot takes, and the space that it frees once it is durable: the previous snapshot, and the log up to it. Says how much
-/// must stay free for the next snapshot; without that, the log could never be shortened again.</summary>
+/// <summary>The disk space that one snapshot takes, and the space that it frees once it is durable: the previous snapshot, and the log up to it. Computes how
+/// much space must stay free for the next snapshot; without that space, the log could never be purged again.</summary>
 /// <param name="stateBytes">The length of the snapshot.</param>
-/// <param name="givenBackBytes">The length of the snapshot before it, and of the log segments that it replaces.</param>
+/// <param name="givenBackBytes">The total length of the previous snapshot and of the log segments that the new snapshot replaces.</param>
 internal sealed class SnapshotSpace(long stateBytes, long givenBackBytes)
 {
     /// <summary>How much the state may grow between two checks of the disk.</summary>
@@ -25,9 +25,9 @@ internal sealed class SnapshotSpace(long stateBytes, long givenBackBytes)
         set => Volatile.Write(ref field, value);
     }
 
-    /// <summary>How many bytes must be free now, if the next snapshot will take this many.</summary>
+    /// <summary>How many bytes of the disk must be free now to finish this snapshot and to write the next snapshot.</summary>
     /// <param name="nextBytes">The length that a snapshot of the present state would have.</param>
-    /// <param name="maxSlackBytes">Maximum bytes to keep free in addition.</param>
+    /// <param name="maxSlackBytes">The maximum safety margin to add, in bytes.</param>
     public long NeededBytes(long nextBytes, long maxSlackBytes)
     {
         long slackBytes = Math.Min(maxSlackBytes, Math.Max(MinSlackBytes, nextBytes / 8));

@@ -7,7 +7,7 @@ namespace RaftStore.Node.Snapshots;
 /// has its own thread; in a simulation, the simulator calls it.</summary>
 public sealed class SnapshotWorker
 {
-    /// <summary>Maximum number of chunks that may wait to be written. Further ones are dropped, and the sender repeats them.</summary>
+    /// <summary>Maximum number of chunks that may wait to be written. Further chunks are dropped, and the sender resends them.</summary>
     internal const int MaxChunks = 8;
 
     /// <summary>How many chunks of a file are checked or loaded in one step. A step takes a few milliseconds, so that other jobs do not wait long.</summary>
@@ -66,7 +66,7 @@ public sealed class SnapshotWorker
 
     private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _hasJob;
 
-    /// <summary>Blocks the calling thread until the given time, so that a snapshot is not written faster than its rate, and returns the time afterwards.
+    /// <summary>Blocks the calling thread until the given time, so that a snapshot is not written faster than the rate limit, and returns the time afterwards.
     /// If null, as in a simulation, snapshots are written at once.</summary>
     internal Func<long, long>? WaitUntil
     {
@@ -129,7 +129,7 @@ public sealed class SnapshotWorker
     }
 
     /// <summary>Queues a job from the event loop.</summary>
-    /// <returns>False if it was dropped because too many chunks are waiting.</returns>
+    /// <returns>False if the job was dropped because too many chunks are waiting.</returns>
     internal bool Enqueue(object job)
     {
         lock (_gate)

@@ -3,13 +3,13 @@ namespace RaftStore.Storage.Files;
 /// <summary>Writes files that appear under their name complete and durable, or not at all.</summary>
 internal static class DurableFiles
 {
-    /// <summary>The suffix of unfinished files. They have no effect, and the next start removes or overwrites them.</summary>
+    /// <summary>The suffix of unfinished files. Such files are ignored, and the next start removes or overwrites them.</summary>
     internal const string TemporarySuffix = ".tmp";
 
     /// <summary>The path of a file in a directory, as <see cref="IFileSystem"/> writes it.</summary>
     internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
-    /// <summary>Creates a directory and its missing parents, each durable in its own parent. If a power failure could remove the directory, the node would
+    /// <summary>Creates a directory and its missing parents, and syncs the parent of each. If a power failure could remove the directory, the node would
     /// believe that it is new, or that it has no snapshots.</summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
@@ -24,8 +24,8 @@ internal static class DurableFiles
         files.SyncDirectory(holder);
     }
 
-    /// <summary>Replaces the file of that name with <paramref name="content"/>: writes a temporary file, syncs it, renames it and syncs the directory.
-    /// A crash leaves the old file or the new one.</summary>
+    /// <summary>Replaces the named file with <paramref name="content"/>: writes a temporary file, syncs it, renames it and syncs the directory. A crash leaves
+    /// the old file or the new one.</summary>
     internal static void Replace(IFileSystem files, string directory, string name, ReadOnlySpan<byte> content)
     {
         string target = Combine(directory, name);
@@ -51,7 +51,7 @@ internal static class DurableFiles
         return files.Open(path, FileOpenMode.CreateNew);
     }
 
-    /// <summary>Removes unfinished files from a directory. It syncs nothing, since such a file does no harm if it comes back.</summary>
+    /// <summary>Removes unfinished files from a directory. The removal is not synced, because a file that reappears after a crash does no harm.</summary>
     internal static void DeleteTemporaries(IFileSystem files, string directory, string? kept = null)
     {
         foreach (string name in files.ListFiles(directory))
@@ -64,7 +64,7 @@ internal static class DurableFiles
     }
 
     /// <summary>Reads a whole file.</summary>
-    /// <exception cref="DataDirectoryException">It is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. Nothing is
+    /// <exception cref="DataDirectoryException">The file is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. Nothing is
     /// allocated for it.</exception>
     internal static byte[] ReadAll(IFileSystem files, string path, int maxLengthBytes)
     {

@@ -3,7 +3,7 @@ namespace RaftStore.Storage.Files;
 /// <summary>Chooses the file system for this process.</summary>
 public static class FileSystems
 {
-    /// <summary>The environment variable that overrides the choice: <c>posix</c> or <c>portable</c>.</summary>
+    /// <summary>The environment variable that overrides the default file system: <c>posix</c> or <c>portable</c>.</summary>
     public const string EnvironmentVariable = "RAFTSTORE_FILE_SYSTEM";
 
     /// <summary><see cref="PosixFileSystem"/> on Linux and <see cref="PortableFileSystem"/> elsewhere, unless <see cref="EnvironmentVariable"/> is
@@ -14,7 +14,7 @@ public static class FileSystems
     /// <summary>True if the path leads to a device, a pipe or a socket. It opens nothing. Outside Linux, it only recognizes the paths of devices.</summary>
     public static bool IsSpecialFile(string path) => OperatingSystem.IsLinux() ? PosixFileSystem.IsSpecialFile(path) : PortableFileSystem.IsDevice(path);
 
-    /// <summary>Follows symbolic links to their final target, which may not exist yet. A rename to the result keeps the links.</summary>
+    /// <summary>Follows symbolic links to their final target, which may not exist yet. Renaming a file to the returned path leaves the links intact.</summary>
     /// <exception cref="StorageIoException">The target's directory does not exist, or the links form a cycle.</exception>
     public static string FollowLinks(string path) => OperatingSystem.IsLinux() ? PosixFileSystem.FollowLinks(path) : PortableFileSystem.FollowLinks(path);
 

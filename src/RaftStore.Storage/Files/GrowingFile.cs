@@ -5,7 +5,7 @@ namespace RaftStore.Storage.Files;
 /// <param name="file">The file, which this object then owns.</param>
 internal sealed class GrowingFile(IFile file) : IDisposable
 {
-    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s needs 20 ms for them; with smaller pieces, a disk that seeks would lose half its
+    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this much in 20 ms. With a lower limit, a spinning disk would lose half its
     /// speed.</summary>
     internal const int MaxUnsyncedBytes = 2 << 20;
 
@@ -15,7 +15,7 @@ internal sealed class GrowingFile(IFile file) : IDisposable
     internal long WrittenBytes { get; private set; }
 
     /// <summary>Writes the next bytes.</summary>
-    /// <exception cref="StorageIoException">It is not known how much of the file is on disk: drop it.</exception>
+    /// <exception cref="StorageIoException">It is unknown how much of the file is on disk. The caller must discard the file.</exception>
     internal void Append(ReadOnlySpan<byte> bytes)
     {
         while (!bytes.IsEmpty)
@@ -31,8 +31,8 @@ internal sealed class GrowingFile(IFile file) : IDisposable
         }
     }
 
-    /// <summary>Rewrites the part of the file that an earlier process left after the bytes written so far. It may be readable from memory and counted
-    /// as written, yet not be on the disk.</summary>
+    /// <summary>Rewrites the part of the file that an earlier process left after the bytes written so far. That part may be in the page cache and marked as
+    /// clean, yet not be on the disk.</summary>
     /// <param name="leftBytes">Where the earlier process's part ends.</param>
     internal void RewriteExisting(long leftBytes)
     {

@@ -16,8 +16,8 @@ public enum FileOpenMode
 
 /// <summary>The file operations that RaftStore needs. <see cref="FileSystems.Default"/> is the local disk. Paths are absolute or relative, and <c>/</c>
 /// separates their parts.</summary>
-/// <remarks>Every error must be reported, above all that of a sync. Failures are <see cref="StorageIoException"/>, which names operation, path, offset and
-/// errno.</remarks>
+/// <remarks>An implementation must report every error, especially a failed sync. Failures are <see cref="StorageIoException"/>, which names operation, path,
+/// offset and errno.</remarks>
 public interface IFileSystem
 {
     /// <summary>Opens or creates a file.</summary>
@@ -38,7 +38,7 @@ public interface IFileSystem
     /// <summary>The names (without path) of the directories in a directory, in ordinal order.</summary>
     IReadOnlyList<string> ListDirectories(string directory);
 
-    /// <summary>Renames a file, replacing any file of that name, or a directory, replacing at most an empty one. Durable only after
+    /// <summary>Renames a file or a directory. A file replaces any file at the target; a directory replaces only an empty directory. Durable only after
     /// <see cref="SyncDirectory"/> of each directory involved.</summary>
     void Rename(string from, string to);
 
@@ -55,7 +55,7 @@ public interface IFileSystem
     long FreeBytes(string directory);
 
     /// <summary>Takes a lock, which the system releases when the process ends. Creates the file if necessary.</summary>
-    /// <returns>Null if another process holds it.</returns>
+    /// <returns>Null if another process holds the lock.</returns>
     IDisposable? TryLock(string path);
 }
 

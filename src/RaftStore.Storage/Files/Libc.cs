@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>System calls that the log needs and that the base class library either lacks (a directory's fsync, flock) or calls without reporting their
-/// errors (fdatasync). The numbers are Linux's, the same on x64 and Arm64.</summary>
+/// <summary>System calls that the log needs and that the base class library either lacks (a directory's fsync, flock) or calls without reporting their errors
+/// (fdatasync). The constants have their Linux values, which are the same on x64 and Arm64.</summary>
 internal static partial class Libc
 {
     internal const int ReadOnly = 0;
@@ -62,7 +62,7 @@ internal static partial class Libc
     [LibraryImport("libc", EntryPoint = "access", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Access(string path, int mode);
 
-    /// <summary>Unlike <c>stat</c>, it has the same layout on every machine.</summary>
+    /// <summary>Unlike <c>stat</c>, <c>statx</c> returns a structure with the same layout on every architecture.</summary>
     [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static unsafe partial int StatX(int directory, string path, int flags, uint mask, byte* result);
 

@@ -10,7 +10,7 @@ public sealed class MemoryFileSystem : IFileSystem
     private readonly SortedDictionary<string, MemoryStream?> _entries = new(StringComparer.Ordinal) { [""] = null, ["."] = null };
     private readonly HashSet<MemoryStream> _locked = [];
 
-    /// <summary>Maximum bytes of all files together. A write beyond it fails as on a full disk. Unlimited by default.</summary>
+    /// <summary>Maximum bytes of all files together. A write beyond this limit fails as on a full disk. Unlimited by default.</summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
 
     /// <summary>Called with the path before each sync of a file. It may block to simulate a slow disk, or throw a <see cref="StorageIoException"/> to simulate

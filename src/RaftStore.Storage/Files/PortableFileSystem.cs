@@ -17,7 +17,7 @@ public sealed class PortableFileSystem : IFileSystem
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    /// <summary>As on Unix, others may read, write, rename and delete an open file.</summary>
+    /// <summary>As on Unix, other processes may read, write, rename and delete an open file.</summary>
     private const FileShare Shared = FileShare.ReadWrite | FileShare.Delete;
 
     /// <inheritdoc/>
@@ -66,7 +66,7 @@ public sealed class PortableFileSystem : IFileSystem
     /// <inheritdoc/>
     public void Delete(string path) => Run("unlink", path, () =>
     {
-        // Throws if the file is missing, which File.Delete ignores.
+        // GetAttributes throws if the file is missing; File.Delete would not.
         _ = File.GetAttributes(path);
         File.Delete(path);
     });
@@ -145,7 +145,7 @@ public sealed class PortableFileSystem : IFileSystem
         return new PortableFile(path, new FileStream(path, options));
     });
 
-    /// <summary>Null if the name does not exist. Unlike <see cref="File.Exists"/>, it reports all other errors.</summary>
+    /// <summary>Whether the path is a directory; null if it does not exist. Unlike <see cref="File.Exists"/>, this method reports all other errors.</summary>
     private static bool? IsDirectory(string path)
     {
         try

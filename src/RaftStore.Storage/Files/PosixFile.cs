@@ -69,7 +69,7 @@ internal sealed class PosixFile : IFile
                 }
                 else if (count == 0)
                 {
-                    // POSIX gives no reason for this, and a retry could loop forever.
+                    // POSIX defines no reason for pwrite to write 0 bytes, and a retry could loop forever.
                     throw Libc.Failure(Errno.InputOutput, "pwrite", _path, offsetBytes + done);
                 }
                 else if (!Libc.WasInterrupted())

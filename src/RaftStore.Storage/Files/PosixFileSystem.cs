@@ -198,8 +198,8 @@ public sealed class PosixFileSystem : IFileSystem
         }
     }
 
-    /// <summary>Only "no such name" counts as missing. A directory that may not be entered, or a failing disk, is an error, because a file that seems to be
-    /// missing is created again.</summary>
+    /// <summary>Only a "not found" error means that the path is missing. A permission or disk error is thrown, because callers recreate a file that seems to be
+    /// missing.</summary>
     private static bool Exists(string path)
     {
         if (Libc.Access(path, Libc.Exists) == 0)

@@ -19,7 +19,7 @@ public abstract class StorageException : Exception
     public long OffsetBytes { get; }
 }
 
-/// <summary>The operating system refused an operation. If that was a log write or a sync, the node stops (exit code 4).</summary>
+/// <summary>The operating system refused an operation. If the operation was a log write or a sync, the node stops (exit code 4).</summary>
 public sealed class StorageIoException : StorageException
 {
     /// <summary>Names the operation and its errno.</summary>
@@ -64,14 +64,14 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 
-    /// <summary>The finding, without advice for an operator. Use it for a file that belongs to no node.</summary>
+    /// <summary>What is wrong, without advice for an operator. Use it for a file that belongs to no node.</summary>
     public string Finding { get; }
 
     /// <summary>The file, the offset and the finding, without advice about starting. Use it for a running node.</summary>
     public string Diagnosis => OffsetBytes < 0 ? $"{Path}: {Finding}" : $"{Path}, offset {OffsetBytes}: {Finding}";
 }
 
-/// <summary>Error numbers, as Linux defines them. Every file system reports these.</summary>
+/// <summary>Error numbers, as Linux defines them. Every <c>IFileSystem</c> implementation reports these numbers.</summary>
 internal static class Errno
 {
     internal const int NotPermitted = 1;

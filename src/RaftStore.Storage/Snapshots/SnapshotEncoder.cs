@@ -11,13 +11,13 @@ public delegate void SnapshotSink(ReadOnlySpan<byte> bytes);
 /// thread-safe.</summary>
 public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
 {
-    /// <summary>The initial buffer size; it doubles up to a block. Most snapshots of a young cluster are small.</summary>
+    /// <summary>The initial buffer size; the buffer doubles until it holds a block. Most snapshots of a young cluster are small.</summary>
     private const int InitialBufferBytes = 16 << 10;
 
     private readonly SnapshotSink _sink;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
-    /// <summary>Content that does not fill a block yet, after space for the block's header, so that both are written at once.</summary>
+    /// <summary>Holds content that does not fill a block yet. The buffer begins with space for the block header, so one write covers both.</summary>
     private byte[] _buffer = new byte[SnapshotFormat.BlockHeaderBytes + InitialBufferBytes];
     private int _count;
     private uint _chain;

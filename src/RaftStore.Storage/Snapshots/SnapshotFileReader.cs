@@ -23,9 +23,9 @@ public sealed class SnapshotFileReader : IDisposable
     private bool _closed;
 
     /// <summary>Checks the header and the trailer.</summary>
-    /// <param name="file">The reader owns it from here on, even if this throws.</param>
-    /// <param name="path">Its path, for messages.</param>
-    /// <param name="cluster">The cluster it must belong to; null for any.</param>
+    /// <param name="file">The reader takes ownership of the file, even if the constructor throws.</param>
+    /// <param name="path">The file's path, for messages.</param>
+    /// <param name="cluster">The cluster that the snapshot must belong to; null for any.</param>
     /// <param name="onClose">Called once, when the file is closed.</param>
     /// <param name="onVerified">Called after the whole file has been read and its checksums match.</param>
     internal SnapshotFileReader(IFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null)
@@ -58,12 +58,12 @@ public sealed class SnapshotFileReader : IDisposable
     public ClusterId Cluster { get; }
 
     /// <summary>Opens a backup: a snapshot file outside any data directory.</summary>
-    /// <exception cref="DataDirectoryException">Its header or trailer is damaged.</exception>
-    /// <exception cref="StorageIoException">It cannot be read.</exception>
+    /// <exception cref="DataDirectoryException">The file's header or trailer is damaged.</exception>
+    /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static SnapshotFileReader OpenBackup(IFileSystem files, string path) => new(files.Open(path, FileOpenMode.Read), path, cluster: null);
 
-    /// <summary>The next bytes of the content, verified; empty at the end, once the whole file's checksum is verified too. Valid until the next call of
-    /// any method.</summary>
+    /// <summary>Reads and verifies the next block of content. At the end, verifies the whole file's checksum and returns an empty block. The returned memory is
+    /// valid until the next call of any method.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message gives its name and the offset.</exception>
     public ReadOnlyMemory<byte> ReadBlock()
     {

@@ -37,8 +37,8 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
     public Span<byte> GetSpan(int sizeHint = 0) => _encoder.GetSpan(sizeHint);
 
     /// <summary>Completes the file with its checksum, and makes it durable under its final name.</summary>
-    /// <returns>The snapshot, or an existing one that ends in the same entry.</returns>
-    /// <exception cref="StorageIoException">It is not known to be durable. It was dropped; a new attempt is possible.</exception>
+    /// <returns>The new snapshot, or an existing snapshot with the same last entry.</returns>
+    /// <exception cref="StorageIoException">The file is not known to be durable, and was discarded. The caller may write a new snapshot.</exception>
     public SnapshotFile Commit()
     {
         _encoder.Complete();

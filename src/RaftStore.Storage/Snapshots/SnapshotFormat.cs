@@ -65,7 +65,6 @@ internal static class SnapshotFormat
     /// <summary>True for the names of complete snapshots.</summary>
     internal static bool IsSnapshotName(string name) => name.EndsWith(Suffix, StringComparison.Ordinal);
 
-    /// <summary>Encodes the header.</summary>
     internal static byte[] EncodeHeader(ClusterId cluster, SnapshotMetadata metadata)
     {
         ArrayBufferWriter<byte> target = new();
@@ -89,11 +88,11 @@ internal static class SnapshotFormat
     }
 
     /// <summary>Reads and checks the header of a file.</summary>
-    /// <param name="expected">The cluster it must belong to; null for any.</param>
-    /// <param name="cluster">The cluster it belongs to.</param>
-    /// <param name="headerBytes">Its length.</param>
-    /// <param name="headerCrc">Its checksum, from which the first block's continues.</param>
-    /// <exception cref="DataDirectoryException">It is damaged, from another cluster, or of a newer format.</exception>
+    /// <param name="expected">The cluster that the snapshot must belong to; null for any.</param>
+    /// <param name="cluster">The cluster that the snapshot belongs to.</param>
+    /// <param name="headerBytes">The header's length.</param>
+    /// <param name="headerCrc">The header's checksum, which seeds the checksum of the first block.</param>
+    /// <exception cref="DataDirectoryException">The header is damaged, belongs to another cluster, or has a newer format.</exception>
     internal static SnapshotMetadata ReadHeader(
         IFile file, long offset, string path, ClusterId? expected, out ClusterId cluster, out int headerBytes, out uint headerCrc)
     {
@@ -149,7 +148,6 @@ internal static class SnapshotFormat
         return DecodeMetadata(path, offset, header, fileBytes);
     }
 
-    /// <summary>Writes the trailer.</summary>
     internal static void EncodeTrailer(Span<byte> target, long blockCount, long contentBytes, ReadOnlySpan<byte> hash)
     {
         target[..TrailerBytes].Clear();
@@ -161,8 +159,8 @@ internal static class SnapshotFormat
     }
 
     /// <summary>Reads the trailer from the end of a file, and checks it and the lengths it claims.</summary>
-    /// <param name="hash">Receives the checksum of everything before it.</param>
-    /// <exception cref="DataDirectoryException">It is damaged, or the file's length is not the claimed one.</exception>
+    /// <param name="hash">Receives the checksum of everything before the trailer.</param>
+    /// <exception cref="DataDirectoryException">The trailer is damaged, or does not match the file's length.</exception>
     internal static (long BlockCount, long ContentBytes) ReadTrailer(IFile file, long end, string path, long headerEnd, Span<byte> hash)
     {
         long offset = end - TrailerBytes;
@@ -188,7 +186,6 @@ internal static class SnapshotFormat
         return (blockCount, contentBytes);
     }
 
-    /// <summary>Computes the checksum of a block.</summary>
     internal static uint BlockCrc(uint chain, ReadOnlySpan<byte> content)
     {
         Span<byte> length = stackalloc byte[sizeof(uint)];

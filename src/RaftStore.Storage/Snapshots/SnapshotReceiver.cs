@@ -3,11 +3,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>A snapshot that arrives from another node in chunks, in a temporary file. The file grows without gaps. Chunks may arrive twice and from
-/// several leaders, since the checksum of the whole file decides in the end.</summary>
+/// <summary>Collects the chunks of another node's snapshot in a temporary file, which grows without gaps. Chunks may arrive twice or from several leaders,
+/// because the whole file's checksum is verified at the end.</summary>
 internal sealed class SnapshotReceiver : IDisposable
 {
-    /// <summary>The temporary file's name.</summary>
     internal const string Name = "received" + DurableFiles.TemporarySuffix;
 
     private readonly GrowingFile _file;
@@ -23,8 +22,8 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>The snapshot being received.</summary>
     internal SnapshotMetadata Metadata { get; }
 
-    /// <summary>How much of the file is here without a gap. What an earlier process left counts piece by piece as chunks arrive, because each piece
-    /// must be written again first.</summary>
+    /// <summary>How many bytes of the file have been received without a gap. Bytes left by an earlier process are counted gradually as chunks arrive, because
+    /// they must be rewritten first.</summary>
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>
@@ -48,11 +47,11 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>True once every byte has been read back and matches its checksums.</summary>
     internal bool IsVerified { get; set; }
 
-    /// <summary>True if both describe the same file.</summary>
+    /// <summary>True if the metadata describes the snapshot being received.</summary>
     internal bool IsFor(SnapshotMetadata metadata)
         => Metadata.LastIncluded == metadata.LastIncluded && Metadata.ClusterTimeMs == metadata.ClusterTimeMs && Metadata.LengthBytes == metadata.LengthBytes;
 
-    /// <summary>True if this snapshot is complete, and so being checked, or reaches further than one of this node's own.</summary>
+    /// <summary>True if the incoming snapshot is complete and being checked, or has a higher index than the given snapshot of this node.</summary>
     internal bool IsUsefulAfter(SnapshotMetadata own) => HeldBytes == Metadata.LengthBytes || Metadata.LastIncluded.Index > own.LastIncluded.Index;
 
     /// <summary>Adds the new part of a chunk. A chunk that would leave a gap, or extend past the file's length, changes nothing.</summary>

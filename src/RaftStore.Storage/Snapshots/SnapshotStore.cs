@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>The snapshots of a data directory. A file counts only under its final name, which it gets once its bytes are verified and durable (write, sync,
-/// rename, sync of the directory). Not thread-safe.</summary>
+/// <summary>The snapshots of a data directory. A file is a valid snapshot only under its final name, which it gets once its bytes are verified and durable
+/// (write, sync, rename, sync of the directory). Not thread-safe.</summary>
 public sealed class SnapshotStore
 {
     /// <summary>How many files stay open for sending: one for each follower that can need a snapshot in a cluster of five.</summary>
@@ -26,8 +26,8 @@ public sealed class SnapshotStore
         _cluster = cluster;
     }
 
-    /// <summary>Opens or creates the directory, and removes unfinished files, except for a snapshot being received, which continues. Header and trailer
-    /// of each snapshot are checked now, its content when it is read.</summary>
+    /// <summary>Opens or creates the directory, and removes unfinished files, except for a partly received snapshot, whose transfer can resume. Each snapshot's
+    /// header and trailer are checked now; its content is checked when it is read.</summary>
     /// <exception cref="DataDirectoryException">A file with a snapshot's name is not a snapshot of this cluster.</exception>
     public static SnapshotStore Open(IFileSystem files, string directory, ClusterId cluster)
     {
@@ -39,7 +39,7 @@ public sealed class SnapshotStore
         SnapshotStore store = OpenReadOnly(files, directory, cluster);
         DurableFiles.DeleteTemporaries(files, directory, kept: SnapshotReceiver.Name);
 
-        // If a process was killed after the rename, the name may exist only in memory, while the log is already purged up to it.
+        // If a process was killed after the rename, the snapshot's name may not be durable, although the log is purged up to that snapshot.
         files.SyncDirectory(directory);
         return store;
     }
@@ -58,7 +58,7 @@ public sealed class SnapshotStore
     }
 
     /// <summary>Free bytes on the disk.</summary>
-    /// <exception cref="StorageIoException">The system does not report it.</exception>
+    /// <exception cref="StorageIoException">The system does not report the free space.</exception>
     public long FreeBytes => _files.FreeBytes(_directory);
 
     /// <summary>The newest snapshot that is not known to be damaged, or null.</summary>
@@ -94,8 +94,8 @@ public sealed class SnapshotStore
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
 
-    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then it stays, because the
-    /// log before its last entry is gone.</summary>
+    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then the file is kept, because the log before its
+    /// last entry is gone.</summary>
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);
@@ -105,8 +105,8 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Reads the file itself, for sending. It stays open until it has been read to the end, a few others have been started since, or
-    /// <see cref="DeleteOlder"/> no longer names it.</summary>
+    /// <summary>Reads raw bytes of a snapshot file, for sending. The file stays open until it has been read to the end, is evicted by other files opened for
+    /// sending, or is missing from the list passed to <see cref="DeleteOlder"/>.</summary>
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     public int ReadRaw(SnapshotFile snapshot, long offsetBytes, Span<byte> target)
     {
@@ -131,10 +131,10 @@ public sealed class SnapshotStore
         return count;
     }
 
-    /// <summary>Starts or continues a file that arrives from another node in chunks. Only one at a time: starting another snapshot drops the first. A
-    /// chunk that is already here, or that would leave a gap, changes nothing. If an earlier process received a part of the same snapshot, that part is used.
-    /// Any error in it is found when the whole file is verified.</summary>
-    /// <returns>How much of the file is here without a gap.</returns>
+    /// <summary>Stores a chunk of another node's snapshot. Only one snapshot is received at a time: starting another discards the first. A chunk that is a
+    /// duplicate, or that would leave a gap, changes nothing. If an earlier process received a part of the same snapshot, that part is used. Any error in it is
+    /// found when the whole file is verified.</summary>
+    /// <returns>How many bytes of the file have been received without a gap.</returns>
     /// <exception cref="StorageIoException">The disk is full or failed. The received part is dropped.</exception>
     public long Receive(SnapshotMetadata metadata, long offsetBytes, ReadOnlySpan<byte> chunk)
     {
@@ -158,7 +158,7 @@ public sealed class SnapshotStore
 
     /// <summary>Opens a completely received file; reading it to the end verifies it. It stays a temporary file.</summary>
     /// <param name="metadata">The expected snapshot.</param>
-    /// <exception cref="DataDirectoryException">Its header or trailer is damaged, or it is not the expected snapshot. It was dropped and can be
+    /// <exception cref="DataDirectoryException">The file's header or trailer is damaged, or it is not the expected snapshot. The file was discarded and can be
     /// received again.</exception>
     public SnapshotFileReader OpenReceived(SnapshotMetadata metadata)
     {
@@ -187,7 +187,7 @@ public sealed class SnapshotStore
     /// <summary>Makes a received file durable under its final name, after the reader from <see cref="OpenReceived"/> has read it to the end and was
     /// closed.</summary>
     /// <param name="metadata">The expected snapshot.</param>
-    /// <param name="replaces">True if it replaces a snapshot of the same entry that is known to be corrupt.</param>
+    /// <param name="replaces">True if the file replaces a corrupt snapshot that has the same last entry.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. The received file is dropped.</exception>
     public SnapshotFile CompleteReceived(SnapshotMetadata metadata, bool replaces = false)
     {
@@ -260,7 +260,7 @@ public sealed class SnapshotStore
         {
             if (!replaces && !_damaged.Remove(name))
             {
-                // Two snapshots of the same entry have the same content, and the first may be in use for sending.
+                // Two snapshots with the same last entry have the same content. Keep the existing file, which may be open for sending.
                 Drop(temporaryName);
                 return same;
             }
@@ -274,7 +274,7 @@ public sealed class SnapshotStore
 
         if (temporaryName != SnapshotReceiver.Name && _receiver?.IsUsefulAfter(metadata) != true)
         {
-            // Part of another node's snapshot is here, but the sender has given up, or this node no longer needs it.
+            // Discard any partly received snapshot: its sender has given up, or this node no longer needs it.
             DropReceived();
         }
 

@@ -2,7 +2,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The state hash that a node computed at an entry. A replay of the log must compute the same. The default value means no checkpoint.</summary>
+/// <summary>The state hash that a node computed at an entry. A replay of the log must produce the same hash. The default value means no checkpoint.</summary>
 /// <param name="Entry">A committed entry, the last one of its batch.</param>
 /// <param name="StateHash">The state hash after that entry.</param>
 public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
@@ -29,7 +29,7 @@ public sealed class CheckpointFile : IDisposable
     public static string PathIn(string directory) => DurableFiles.Combine(directory, Name);
 
     /// <summary>Reads the checkpoint of a log, and changes nothing.</summary>
-    /// <returns>The default value if there is no file, as in logs of builds that wrote none.</returns>
+    /// <returns>The default value if there is no file, as in logs from older builds.</returns>
     /// <exception cref="DataDirectoryException">Both slots are damaged, or the file belongs to another cluster.</exception>
     public static Checkpoint Read(IFileSystem files, string directory, ClusterId cluster)
     {

@@ -4,7 +4,7 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>How far the log is known to be durable.</summary>
 /// <param name="Position">Everything before this position was synced.</param>
-/// <param name="Chain">The checksum of the last record before it, or of its segment's header.</param>
+/// <param name="Chain">The checksum of the last record before the position, or of the segment's header if there is no such record.</param>
 /// <param name="LastIndex">The last log entry before that position.</param>
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
@@ -54,8 +54,8 @@ internal sealed class DurableEndFile : IDisposable
     }
 
     /// <summary>Opens the file.</summary>
-    /// <exception cref="DataDirectoryException">It claims something impossible, or both slots are damaged. No crash can do that: each slot has its own
-    /// sector, they are written in turn, and both were durable before the first segment was started.</exception>
+    /// <exception cref="DataDirectoryException">The file holds an impossible value, or both slots are damaged. A crash cannot cause either: each slot has its
+    /// own sector, they are written in turn, and both were durable before the first segment was started.</exception>
     internal static DurableEndFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
         Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];

@@ -28,7 +28,7 @@ internal sealed class HardStateFile : IDisposable
         Value = value;
     }
 
-    /// <summary>The durable value.</summary>
+    /// <summary>The durable term and vote.</summary>
     internal HardState Value { get; private set; }
 
     /// <summary>Creates the file with term 0 and no vote.</summary>
@@ -52,8 +52,8 @@ internal sealed class HardStateFile : IDisposable
         return new HardStateFile(slots, new HardState(term, new NodeId(BinaryPrimitives.ReadUInt32LittleEndian(payload[8..]))));
     }
 
-    /// <summary>Makes the value durable in both copies, even if they are equal. The process that wrote one may have been killed before its sync, or the
-    /// sync may have failed; then the copy can be read but is not on the disk.</summary>
+    /// <summary>Makes the value durable in both copies, even if they are equal. The process that wrote a copy may have been killed before its sync, or the sync
+    /// may have failed; then the copy can be read but is not on the disk.</summary>
     internal void Repair() => Write(Value);
 
     /// <summary>Makes a value durable.</summary>

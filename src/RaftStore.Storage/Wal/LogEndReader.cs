@@ -6,28 +6,28 @@ namespace RaftStore.Storage.Wal;
 /// acknowledge based on it. Each read checks everything that <see cref="WriteAheadLog.Read"/> does but keeps no batch, and skips the parts that an earlier read
 /// has checked and that have not changed. Not thread-safe.</summary>
 /// <param name="directory">The directory of the log.</param>
-/// <param name="cluster">The cluster that it must belong to.</param>
+/// <param name="cluster">The cluster that the log must belong to.</param>
 public sealed class LogEndReader(string directory, ClusterId cluster)
 {
     private ScannedLog? _scanned;
     private EntryId _snapshot;
     private bool _continuesFromSnapshot;
 
-    /// <summary>The last entry that startup would have recovered at the last read; the snapshot's last entry if none follows it.</summary>
+    /// <summary>The last entry that startup would recover from the log as last read; the snapshot's last entry if the log has no later entries.</summary>
     public EntryId Last => _continuesFromSnapshot && _scanned!.Replay.Extent.Last is var last && last.Index > _snapshot.Index ? last : _snapshot;
 
     /// <summary>Term and vote at the last read.</summary>
     public HardState HardState { get; private set; }
 
-    /// <summary>The term of the entry that startup would have found at an index. Entries covered by the snapshot have the snapshot's term. -1 for
-    /// none.</summary>
+    /// <summary>The term of the entry at an index, as startup would find it; -1 if there is no such entry. Entries covered by the snapshot have the snapshot's
+    /// term.</summary>
     public long TermAt(long index) => index <= _snapshot.Index ? _snapshot.Term : index <= Last.Index ? _scanned!.Replay.Extent.IdAt(index).Term : -1;
 
     /// <summary>Reads the log.</summary>
     /// <param name="files">The disk.</param>
     /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
-    /// <param name="isUnchanged">Says whether a file still begins with the same bytes, up to the given number, as at the last successful read. If the file
-    /// was shorter then, all of it must be the same. If in doubt, return false; then everything is read again.</param>
+    /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read. If the
+    /// file was shorter then, the whole file must be unchanged. If in doubt, return false; then everything is read again.</param>
     /// <exception cref="DataDirectoryException">As for <see cref="WriteAheadLog.Open"/>, and if no log was started. The next read then starts from
     /// scratch.</exception>
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)

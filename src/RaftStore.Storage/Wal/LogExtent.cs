@@ -14,7 +14,7 @@ internal sealed class LogExtent
     private long _coveredTotalBytes;
 
     /// <summary>An empty log.</summary>
-    /// <param name="before">The entry before the first.</param>
+    /// <param name="before">The entry before the log's first entry.</param>
     /// <param name="markStepBytes">The precision of <see cref="LengthBytes"/>.</param>
     internal LogExtent(EntryId before, long markStepBytes)
     {
@@ -23,10 +23,10 @@ internal sealed class LogExtent
         Last = before;
     }
 
-    /// <summary>The entry before the first.</summary>
+    /// <summary>The entry before the log's first entry.</summary>
     internal EntryId Base { get; private set; }
 
-    /// <summary>The last entry, or <see cref="Base"/>.</summary>
+    /// <summary>The last entry, or <see cref="Base"/> if the log is empty.</summary>
     internal EntryId Last { get; private set; }
 
     /// <summary>The last entry that a snapshot is known to cover.</summary>
@@ -44,7 +44,7 @@ internal sealed class LogExtent
     /// <summary>Bytes of records that no snapshot covers.</summary>
     internal long LengthBytes => _totalBytes - _coveredTotalBytes;
 
-    /// <summary>Records that a batch was appended, in a record of that length.</summary>
+    /// <summary>Records that a batch was appended to the log, as a record of <c>recordBytes</c> bytes.</summary>
     internal void Append(EntryRange entries, long recordBytes)
     {
         if (_terms.Count == 0 || _terms[^1].Term != entries.Term)
@@ -61,7 +61,7 @@ internal sealed class LogExtent
         }
     }
 
-    /// <summary>Records that the log was truncated, by a record of that length, and now ends in <paramref name="last"/>.</summary>
+    /// <summary>Records that the log now ends in <paramref name="last"/>, after a truncation record of <c>recordBytes</c> bytes.</summary>
     internal void TruncateTo(EntryId last, long recordBytes)
     {
         Changes++;
@@ -78,7 +78,7 @@ internal sealed class LogExtent
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the truncated entries are still on disk. They go when the last surviving entry before them is purged.
+        // The bytes of the truncated entries are still on disk. They count as purged when the last surviving entry before them is purged.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);
@@ -108,7 +108,7 @@ internal sealed class LogExtent
         CoveredIndex = Math.Max(CoveredIndex, index);
     }
 
-    /// <summary>An entry that is followed by at most this many bytes of records; the earliest one known.</summary>
+    /// <summary>Returns the earliest known index that is followed by at most the given number of bytes of records.</summary>
     internal long IndexBefore(long bytes)
     {
         if (_totalBytes - _purgedTotalBytes <= bytes)

@@ -3,15 +3,15 @@ using System.Collections.Immutable;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>What another thread needs to know to read the log. Immutable: the log's own thread replaces it by a newer one.</summary>
-/// <param name="Base">The entry before the first one kept.</param>
-/// <param name="Terms">Runs of terms. They show which entries in the segments still count: entries that were truncated are there too, with a lower
-/// term.</param>
-/// <param name="Segments">Every segment in use, oldest first, with the log's last entry when it was started.</param>
+/// <param name="Base">The entry before the first retained entry.</param>
+/// <param name="Terms">The term and first index of each run of entries with the same term. Truncated entries remain in the segments, and are recognized by
+/// their lower term.</param>
+/// <param name="Segments">Every segment in use, oldest first, with the log's last index when that segment was started.</param>
 /// <param name="Epoch">The epoch of the newest records.</param>
 internal sealed record LogMap(EntryId Base, ImmutableArray<(long FirstIndex, long Term)> Terms, ImmutableArray<(long Sequence, long BeforeIndex)> Segments,
     uint Epoch)
 {
-    /// <summary>The last entry whose index and term do not exceed these; null if it is no longer kept.</summary>
+    /// <summary>The last entry whose index and term do not exceed those of <c>bound</c>; null if that entry was purged.</summary>
     internal EntryId? LastNotAfter(EntryId bound)
     {
         long end = bound.Index;
@@ -43,7 +43,7 @@ internal sealed record LogMap(EntryId Base, ImmutableArray<(long FirstIndex, lon
         return Terms[i].Term;
     }
 
-    /// <summary>The position in <see cref="Segments"/> where the search for the entries after this one begins.</summary>
+    /// <summary>The position in <see cref="Segments"/> at which to start searching for the entries after the given index.</summary>
     internal int SegmentAfter(long index)
     {
         int i = Segments.Length - 1;

@@ -4,17 +4,17 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Consecutive batches of the log.</summary>
-/// <param name="Before">The entry before the first of them.</param>
-/// <param name="Batches">At least one.</param>
+/// <param name="Before">The entry before the first batch.</param>
+/// <param name="Batches">The batches; never empty.</param>
 public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches);
 
 /// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. Not thread-safe.</summary>
-/// <remarks>It takes no lock. A segment that is purged during a read is reused at once, so the bytes read there do not continue the log. The
-/// <see cref="LogMap"/>, which is replaced before a segment is touched, tells a purge from damage.</remarks>
+/// <remarks>The reader takes no lock. A segment that is purged during a read is reused at once, so the bytes read there do not continue the log. The
+/// <see cref="LogMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
 public sealed class LogReader
 {
-    /// <summary>How many positions are remembered to continue from, one per follower being read for. Any further ones would be for followers that no longer
-    /// exist.</summary>
+    /// <summary>The maximum number of cached read positions. Each follower that is catching up needs one, so any positions beyond this number belong to
+    /// followers that no longer exist.</summary>
     private const int MaxCursors = 16;
 
     private readonly IFileSystem _files;
@@ -30,7 +30,7 @@ public sealed class LogReader
         _map = new LogMap(EntryId.Zero, [], [], 0);
     }
 
-    /// <summary>Called when the log's thread has synced, or is about to recycle all segments except these.</summary>
+    /// <summary>Updates the reader's map. The log's thread calls this after a sync, and before it recycles the segments that are not in the list.</summary>
     internal void Follow(LogExtent extent, List<LogSegment> segments, uint epoch)
     {
         ImmutableArray<(long Sequence, long BeforeIndex)> known = _map.Segments;
@@ -42,13 +42,13 @@ public sealed class LogReader
         }
     }
 
-    /// <summary>The entry before the first that can be read; it only grows.</summary>
+    /// <summary>The entry before the first readable entry. Its index never decreases.</summary>
     public EntryId Base => _map.Base;
 
     /// <summary>Reads the batches after the last entry whose index and term do not exceed <paramref name="notAfter"/>.</summary>
-    /// <param name="notAfter">Index and term.</param>
+    /// <param name="notAfter">The upper bound for the index and term of the entry before the result.</param>
     /// <param name="upTo">Stop at the batch that holds this entry, which is committed and durable here.</param>
-    /// <param name="maxBytes">Stop before the result exceeds this many bytes; a larger batch comes alone.</param>
+    /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
     /// <returns>Null if the following entries are no longer kept.</returns>
     /// <exception cref="DataDirectoryException">The following entries are damaged on this disk.</exception>
     /// <exception cref="StorageIoException">The disk failed.</exception>
@@ -70,7 +70,7 @@ public sealed class LogReader
             }
             catch (StorageException) when (map != _map)
             {
-                // Purged in the meantime, or it continues in the next segment.
+                // The map changed during the read: a segment was purged, or the log continues in a new segment. Retry with the new map.
             }
         }
     }
@@ -148,7 +148,7 @@ public sealed class LogReader
             return isLast ? throw Damaged(_cursor.Position, $"{RecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow") : false;
         }
 
-        /// <returns>False if the batch belongs to the next piece.</returns>
+        /// <returns>False if the batch would exceed the size limit, and is left for the next read.</returns>
         private bool TryTake(EntryBatch batch)
         {
             if (_batches.Count > 0 && _bytes + batch.LengthBytes > maxBytes)
@@ -173,7 +173,7 @@ public sealed class LogReader
             return true;
         }
 
-        // A segment's header proves that the previous one was read to its end.
+        // A segment's header proves that the previous segment was read to its end.
         private void Begin(SegmentReader reader)
         {
             if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _)

@@ -1,6 +1,6 @@
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Replays the records of a log in order, in memory: the result is the log.</summary>
+/// <summary>Reconstructs a log in memory by replaying its records in order.</summary>
 internal sealed class LogReplay
 {
     private readonly long _maxTerm;
@@ -9,9 +9,9 @@ internal sealed class LogReplay
     private readonly List<(EntryId Last, EntryBatch? Batch)> _entries = [];
     private bool _hasPassedSnapshot;
 
-    /// <summary>Starts with the entry before the first segment.</summary>
-    /// <param name="before">That entry.</param>
-    /// <param name="maxTerm">The node's term. It was durable before any of its entries was written.</param>
+    /// <summary>Starts with an empty log.</summary>
+    /// <param name="before">The entry before the first segment.</param>
+    /// <param name="maxTerm">The node's term. No entry can have a higher term, because a term is durable before its entries are written.</param>
     /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
     internal LogReplay(EntryId before, long maxTerm, long markStepBytes)
     {
@@ -25,8 +25,8 @@ internal sealed class LogReplay
     internal EntryId Delivered { get; private set; }
 
     /// <summary>Appends a batch.</summary>
-    /// <param name="entries">The range of its entries.</param>
-    /// <param name="batch">The batch itself; null if it is not wanted.</param>
+    /// <param name="entries">The range of entries in the batch.</param>
+    /// <param name="batch">The batch itself; null if the caller does not need to keep it.</param>
     /// <returns>The error, or null.</returns>
     internal string? Append(EntryRange entries, EntryBatch? batch, long recordBytes)
     {
@@ -60,7 +60,7 @@ internal sealed class LogReplay
             return $"a record truncates the log after entry {last}, although entry {Delivered} was committed";
         }
 
-        // If the entries up to the truncation were purged, only this record still knows the term of the last one.
+        // If the entries up to the truncation point were purged, this record is the only source for the term of the new last entry.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
         EntryId kept = keep > 0 ? _entries[keep - 1].Last : Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
         if (last.Index >= Extent.Base.Index && kept != last)
@@ -96,7 +96,7 @@ internal sealed class LogReplay
 
     /// <summary>Delivers the batches up to an index, in order, and releases them.</summary>
     /// <param name="commitIndex">Entries up to this index can no longer be truncated.</param>
-    /// <param name="snapshot">Batches that the snapshot covers are only released. Later ones wait until the log is known to continue from it.</param>
+    /// <param name="snapshot">Batches that the snapshot covers are only released. Later batches wait until the log is known to follow the snapshot.</param>
     /// <param name="take">Receives a batch.</param>
     internal void Deliver(long commitIndex, EntryId snapshot, Action<EntryBatch> take)
     {
@@ -121,9 +121,9 @@ internal sealed class LogReplay
         _entries.RemoveRange(0, count);
     }
 
-    /// <summary>Checks whether the log continues from the snapshot. If it does not hold the snapshot's last entry, it is discarded. The process must
-    /// have died between the snapshot's rename and the record that empties the log.</summary>
-    /// <param name="error">Why they do not fit together, or null.</param>
+    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded: the process must have died between
+    /// the snapshot's rename and the record that empties the log.</summary>
+    /// <param name="error">Why the log and the snapshot are inconsistent, or null.</param>
     internal bool ContinuesFrom(EntryId snapshot, out string? error)
     {
         error = null;
@@ -142,6 +142,6 @@ internal sealed class LogReplay
         return holdsSnapshot;
     }
 
-    /// <summary>The wanted batches after that index that were not delivered.</summary>
+    /// <summary>The batches after the given index that have not been delivered.</summary>
     internal List<EntryBatch> After(long index) => [.. _entries.Where(entry => entry.Last.Index > index).Select(entry => entry.Batch!)];
 }

@@ -2,13 +2,13 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The result of reading the segments at a start.</summary>
+/// <summary>The result of reading the segments at startup.</summary>
 internal sealed class ScannedLog
 {
     /// <summary>The segments in use, oldest first, without a gap. Writing continues in the last one.</summary>
     internal List<LogSegment> Segments { get; } = [];
 
-    /// <summary>Files after the last segment: never started, to be used next.</summary>
+    /// <summary>The unused files after the last segment. They become the next segments.</summary>
     internal List<long> Spares { get; } = [];
 
     /// <summary>Files before the first segment: left over from a purge that a crash interrupted.</summary>
@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to inspect if entries are missing before the log: the one before the oldest in use, if it exists and only its header is
-    /// damaged; otherwise the oldest one.</summary>
+    /// <summary>The segment to inspect if entries are missing before the start of the log. It is the predecessor of the oldest segment in use, if that file
+    /// exists and only its header is damaged. Otherwise it is the oldest segment.</summary>
     internal long GapSequence
     {
         get
@@ -42,7 +42,7 @@ internal sealed class ScannedLog
     /// <summary>The epoch of the last record, or of its segment's header.</summary>
     internal uint Epoch { get; set; }
 
-    /// <summary>The evidence in the first spare file, if there is one, that it was once part of the log.</summary>
+    /// <summary>Any evidence that the first spare file was once part of the log.</summary>
     internal (long Sequence, TailEvidence Evidence) Spare { get; set; }
 
     /// <summary>The inputs of the scan: the durable end and the node's term.</summary>
@@ -50,9 +50,9 @@ internal sealed class ScannedLog
 }
 
 /// <summary>The result of an earlier scan of the same log. The next scan uses it to read only what was added since.</summary>
-/// <param name="Log">What that scan found. The next scan adds to it; if that scan fails, this result is useless.</param>
-/// <param name="IsUnchanged">Says whether a file still begins with the same bytes, up to the given number, as at the earlier scan. If the file was shorter
-/// then, all of it must be the same.</param>
+/// <param name="Log">The earlier scan's result. The next scan modifies it, so it must be discarded if the next scan fails.</param>
+/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file was
+/// shorter then, the whole file must be unchanged.</param>
 internal readonly record struct EarlierScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
 /// <summary>Reads the segments at startup. It follows the chain of records starting with the oldest segment, and uses <see cref="RecoveryTable"/> to decide
@@ -133,7 +133,7 @@ internal sealed class LogScanner
         return log;
     }
 
-    /// <summary>The run of started segments without a gap around the one that contains the durable end.</summary>
+    /// <summary>Finds the consecutive started segments that include the segment with the durable end.</summary>
     private List<(long Sequence, SegmentHeader Header, uint Crc)> FindSegmentsInUse()
     {
         List<(long Sequence, SegmentHeader Header, uint Crc)> run = [];
@@ -217,8 +217,8 @@ internal sealed class LogScanner
         FollowChain(log, reader, next);
     }
 
-    /// <summary>Whether a full scan would first reach the same result as the earlier one. That is so if the same segments have the same contents, term
-    /// and epoch are the same, and the durable end has not moved back.</summary>
+    /// <summary>Whether this scan can resume where the earlier scan ended. It can if the segments already read, the term and the epoch are unchanged, and the
+    /// durable end has not moved back.</summary>
     private bool CanResume(EarlierScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
@@ -231,7 +231,7 @@ internal sealed class LogScanner
 
         for (int i = 0; i < segments.Count; i++)
         {
-            // A segment with a successor was read completely. In the last one, the bytes after the end are read again.
+            // A segment with a successor was read completely. In the last segment, the bytes after the end of the log are read again.
             long readBytes = i + 1 < segments.Count ? long.MaxValue : earlier.Log.End.OffsetBytes;
             if (segments[i].Sequence != started[i].Sequence || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes))
             {
@@ -305,7 +305,7 @@ internal sealed class LogScanner
         PassDurableEnd(log);
     }
 
-    /// <summary>The chain stopped at <see cref="ScannedLog.End"/>: decides what that means.</summary>
+    /// <summary>Decides why the chain of records stopped at <see cref="ScannedLog.End"/>: a clean end, a torn write or corruption.</summary>
     private void EndSegment(ScannedLog log, SegmentReader reader, RecordFinding found, SegmentHeader? next)
     {
         // A segment with a successor was durable to its end, so any bytes after that are from the file's earlier use.
@@ -355,7 +355,7 @@ internal sealed class LogScanner
         }
     }
 
-    /// <summary>Checks whether the first spare file was ever in use. If so, it is a segment whose header has rotted.</summary>
+    /// <summary>Checks whether the first spare file was ever in use. If so, it is a segment whose header is corrupt.</summary>
     private void CheckSpares(ScannedLog log, EarlierScan? earlier)
     {
         if (log.Spares.Count == 0)

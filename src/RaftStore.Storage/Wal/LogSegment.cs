@@ -3,15 +3,15 @@ namespace RaftStore.Storage.Wal;
 /// <summary>A segment that was started and not yet purged.</summary>
 internal sealed class LogSegment(long sequence, long fileBytes, long lastIndex)
 {
-    /// <summary>The sequence number in its name.</summary>
+    /// <summary>The sequence number in the segment's file name.</summary>
     internal long Sequence { get; } = sequence;
 
-    /// <summary>The log's last entry when the segment was started. Entries up to this one no longer count if they are in this segment or a later one.</summary>
+    /// <summary>The log's last index when the segment was started. Earlier segments hold the entries up to this index, unless truncated since.</summary>
     internal long BeforeIndex { get; } = lastIndex;
 
-    /// <summary>The length of its file in bytes. If one large record extended it, it stays longer.</summary>
+    /// <summary>The length of the segment's file in bytes. A file that one large record has extended keeps its larger size.</summary>
     internal long FileBytes { get; set; } = fileBytes;
 
-    /// <summary>No entry after this one in the segment still counts.</summary>
+    /// <summary>The segment holds no valid entries after this index; any later entries in it were truncated.</summary>
     internal long LastIndex { get; set; } = lastIndex;
 }

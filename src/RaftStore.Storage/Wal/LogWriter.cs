@@ -15,7 +15,7 @@ public readonly record struct LogCompletion(PersistToken Token, long ReservedByt
 /// <see cref="RunOnce"/>.</summary>
 public sealed class LogWriter
 {
-    /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB wait for its disk, and a follower receives no more than its leader's window
+    /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower receives no more than its leader's window
     /// beyond what it has acknowledged. This limit is far above both, so only a bug can reach it.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
@@ -23,7 +23,7 @@ public sealed class LogWriter
     /// each attempt fills the disk completely again.</summary>
     private const long SpareRetryMicroseconds = 1_000_000;
 
-    /// <summary>How much one sync covers. Thanks to this limit, a slow disk reports progress often enough that the node does not think it hangs.</summary>
+    /// <summary>Maximum bytes per sync. With this limit, even a slow disk completes syncs often enough that the node does not consider the disk hung.</summary>
     private const long MaxSyncBytes = 4 << 20;
 
     private readonly WriteAheadLog _log;
@@ -90,13 +90,13 @@ public sealed class LogWriter
     /// <summary>How many bytes the log takes each time it grows.</summary>
     public int SegmentBytes => _log.SegmentBytes;
 
-    /// <summary><see cref="LogCompletion.ReservedBytes"/> of the last completion; before the first, the value when the log was opened.</summary>
+    /// <summary><see cref="LogCompletion.ReservedBytes"/> of the last completion; initially, the value when the log was opened.</summary>
     public long ReservedBytes => Volatile.Read(ref _reservedBytes);
 
-    /// <summary><see cref="LogCompletion.IsPreallocating"/> of the last completion; before the first, the value when the log was opened.</summary>
+    /// <summary><see cref="LogCompletion.IsPreallocating"/> of the last completion; initially, the value when the log was opened.</summary>
     public bool IsPreallocating => Volatile.Read(ref _isPreallocating);
 
-    /// <summary><see cref="LogCompletion.LogBytes"/> of the last completion; before the first, the value when the log was opened.</summary>
+    /// <summary><see cref="LogCompletion.LogBytes"/> of the last completion; initially, the value when the log was opened.</summary>
     public long LogBytes => Volatile.Read(ref _logBytes);
 
     /// <summary>Free bytes on the log's disk. The call does no disk I/O.</summary>
@@ -115,7 +115,7 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>How much of the disk the log leaves free when it grows, because the next snapshot needs it.</summary>
+    /// <summary>How much of the disk the log leaves free when it grows, so that the next snapshot fits.</summary>
     public long MinFreeBytes
     {
         set => Volatile.Write(ref _minFreeBytes, value);
@@ -140,7 +140,7 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Queues a checkpoint, in place of one that is still waiting. It is written after the requests before it, so the log has its entry.</summary>
+    /// <summary>Queues a checkpoint, replacing any queued checkpoint. It is written after all earlier requests, so its entry is already in the log.</summary>
     public void Enqueue(Checkpoint checkpoint)
     {
         lock (_gate)
@@ -182,7 +182,7 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Ends every wait, now and in future.</summary>
+    /// <summary>Makes current and future waits return at once.</summary>
     public void Stop()
     {
         lock (_gate)
@@ -194,8 +194,8 @@ public sealed class LogWriter
 
     /// <summary>Writes and syncs the oldest queued requests, as many as one sync should cover. If there are none, it does the next piece of
     /// housekeeping.</summary>
-    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, the last token again: otherwise a caller
-    /// that waits for space would never hear of it.</returns>
+    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, returns a completion that repeats the last token, so
+    /// that a caller waiting for space is notified.</returns>
     /// <exception cref="StorageIoException">A write or a sync failed: the node must stop (exit code 4).</exception>
     public LogCompletion? RunOnce()
     {
@@ -229,7 +229,7 @@ public sealed class LogWriter
             _log.ReleaseSpace();
         }
 
-        // Spares are created between two writes, never between a sync and its report.
+        // Spare segments are created between two writes, never between a sync and its report.
         if (_taken.Count == 0 ? _log.WantsSpare : _log.IsSpareLate)
         {
             PrepareSpare();
@@ -304,19 +304,19 @@ public sealed class LogWriter
 
         if (!_log.PrepareSpare(Volatile.Read(ref _minFreeBytes)))
         {
-            // Entries kept for followers go first; the followers then get a snapshot.
+            // The disk is full: release the entries retained for followers. Those followers will get a snapshot instead.
             _log.ReleaseSpace();
             _isDiskFull = _log.WantsSpare;
             _spareNotBefore = now + (_isDiskFull ? SpareRetryMicroseconds : 0);
         }
     }
 
-    /// <returns>True if the length, the space or the prospect of more space has changed.</returns>
+    /// <returns>True if <c>LogBytes</c>, <c>ReservedBytes</c> or <c>IsPreallocating</c> has changed.</returns>
     private bool Publish()
     {
         long reservedBytes = _log.ReservedBytes;
 
-        // A snapshot covers what is about to be purged, so it must not trigger another snapshot.
+        // Entries that are about to be purged are already in a snapshot, so their size must not trigger another snapshot.
         long purgeIndex;
         lock (_gate)
         {

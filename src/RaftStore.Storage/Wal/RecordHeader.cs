@@ -43,11 +43,11 @@ internal readonly record struct RecordHeader(
     internal const int EntryIdBytes = 16;
     internal const int Alignment = 8;
 
-    /// <summary>The length of a record whose body has that length.</summary>
+    /// <summary>The length of a record whose body has the given length.</summary>
     internal static long RecordBytes(uint bodyBytes) => Bytes + (((long)bodyBytes + Alignment - 1) & -Alignment);
 
     /// <summary>Writes the header.</summary>
-    /// <returns>Its checksum, which the next record is chained to.</returns>
+    /// <returns>The header's checksum, which the next record is chained to.</returns>
     internal uint Encode(Span<byte> target)
     {
         target[..Bytes].Clear();
@@ -66,12 +66,12 @@ internal readonly record struct RecordHeader(
         return crc;
     }
 
-    /// <summary>True if the bytes claim to be a record at this position, intact or not.</summary>
+    /// <summary>True if the bytes contain the given position where a record header would. The checksum is not verified.</summary>
     internal static bool ClaimsPosition(ReadOnlySpan<byte> source, LogPosition position)
         => BinaryPrimitives.ReadInt64LittleEndian(source[8..]) == position.Segment
             && BinaryPrimitives.ReadInt64LittleEndian(source[16..]) == position.OffsetBytes;
 
-    /// <summary>The epoch that the bytes claim, intact or not.</summary>
+    /// <summary>Reads the epoch field of a record header without verifying the checksum.</summary>
     internal static uint ClaimedEpoch(ReadOnlySpan<byte> source) => BinaryPrimitives.ReadUInt32LittleEndian(source[28..]);
 
     /// <summary>Reads a header from any position.</summary>
@@ -104,7 +104,6 @@ internal readonly record struct RecordHeader(
         BinaryPrimitives.WriteInt64LittleEndian(target[8..], id.Term);
     }
 
-    /// <summary>Reads an entry id.</summary>
     internal static EntryId DecodeEntryId(ReadOnlySpan<byte> source)
         => new(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
 }

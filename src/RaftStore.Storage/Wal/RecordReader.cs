@@ -1,14 +1,14 @@
 namespace RaftStore.Storage.Wal;
 
 /// <summary>An intact record.</summary>
-/// <param name="Header">Its header.</param>
+/// <param name="Header">The record's header.</param>
 /// <param name="Crc">The header's checksum, which the next record is chained to.</param>
-/// <param name="Entries">The entries in its body, if that is a batch.</param>
-/// <param name="Batch">The batch, if it is wanted.</param>
-/// <param name="EntryId">The entry id in its body, for the other kinds.</param>
+/// <param name="Entries">The range of entries, if the record holds a batch.</param>
+/// <param name="Batch">The batch, if the caller asked to keep it.</param>
+/// <param name="EntryId">The entry id in the body of a truncate or reset record.</param>
 internal readonly record struct ScannedRecord(RecordHeader Header, uint Crc, EntryRange Entries, EntryBatch? Batch, EntryId EntryId)
 {
-    /// <summary>The distance from its start to the next record.</summary>
+    /// <summary>The distance from the start of this record to the next record.</summary>
     internal long LengthBytes => RecordHeader.RecordBytes(Header.BodyBytes);
 }
 

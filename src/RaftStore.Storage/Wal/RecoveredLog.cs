@@ -2,7 +2,8 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>The result of recovering the log at startup.</summary>
 /// <param name="HardState">Term and vote.</param>
-/// <param name="Base">The entry before <paramref name="Batches"/>: the last one given to a <see cref="ReplaySink"/>, that of the snapshot, or (0, 0).</param>
+/// <param name="Base">The entry before <paramref name="Batches"/>: the last entry given to a <see cref="ReplaySink"/>, the snapshot's last entry, or (0,
+/// 0).</param>
 /// <param name="Batches">Every durable batch after <paramref name="Base"/>, contiguous.</param>
 /// <param name="CommitIndex">The highest commit index recorded in the log, limited to the last entry.</param>
 /// <param name="TornBytes">Bytes of a record that a crash cut short. They were dropped, and had never been acknowledged.</param>

@@ -18,7 +18,7 @@ internal enum RecordFinding
     /// <summary>An intact, chained header for this position, whose body fails its checksum or extends past the end of the file.</summary>
     DamagedBody,
 
-    /// <summary>Intact and chained, but of a kind that this version never writes.</summary>
+    /// <summary>An intact, chained record of a kind that this version never writes.</summary>
     Unknown,
 }
 
@@ -37,7 +37,7 @@ internal enum RecoveryVerdict
     /// <summary>Something that was durable is damaged: refuse to start.</summary>
     Corrupt,
 
-    /// <summary>A newer version wrote it: refuse to start.</summary>
+    /// <summary>A newer version wrote the record: refuse to start.</summary>
     Unsupported,
 }
 
@@ -64,7 +64,6 @@ internal static class RecoveryTable
             "an intact record has a kind that this version does not know"),
     ];
 
-    /// <summary>Returns the rule for a finding.</summary>
     internal static RecoveryRule RuleFor(RecordFinding found) => Rules[(int)found];
 
     /// <summary>Returns the verdict on a finding.</summary>

@@ -29,7 +29,7 @@ internal readonly record struct SegmentHeader(ClusterId Cluster, long Sequence, 
     internal LogPosition ProvenDurable => new(Sequence - 1, PreviousEndBytes);
 
     /// <summary>Writes the header.</summary>
-    /// <returns>Its checksum.</returns>
+    /// <returns>The header's checksum.</returns>
     internal uint Encode(Span<byte> target)
     {
         target[..Bytes].Clear();
@@ -48,7 +48,7 @@ internal readonly record struct SegmentHeader(ClusterId Cluster, long Sequence, 
     }
 
     /// <summary>Reads the header of any segment.</summary>
-    /// <param name="format">Its format; the other fields are meaningful only if it is <see cref="KnownFormat"/>.</param>
+    /// <param name="format">The format version. The other fields are meaningful only if the version is <see cref="KnownFormat"/>.</param>
     /// <returns>False if the bytes are not an intact header.</returns>
     internal static bool TryDecode(ReadOnlySpan<byte> source, out SegmentHeader header, out uint crc, out ushort format)
     {

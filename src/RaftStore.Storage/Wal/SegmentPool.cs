@@ -6,11 +6,12 @@ namespace RaftStore.Storage.Wal;
 /// file's metadata. Each already has its final name, so switching to it needs no sync of the directory.</summary>
 internal sealed class SegmentPool
 {
-    /// <summary>How much of a spare is written and synced at a time: small enough that a commit behind it waits only 10 ms on a slow disk (100
+    /// <summary>How much of a spare segment is written and synced at a time. A commit queued behind one slice waits only 10 ms on a slow disk (100
     /// MiB/s).</summary>
     private const int SliceBytes = 1 << 20;
 
-    /// <summary>Linux caches a file in folios as large as the writes that created them. On ext4 every later write and sync walks its whole folio.</summary>
+    /// <summary>Zeros are written in small pieces. Linux caches a file in folios as large as the writes that created them, and on ext4 every later write and
+    /// sync walks a whole folio.</summary>
     private const int ZeroWriteBytes = 32 << 10;
 
     private const string BuildName = "spare" + DurableFiles.TemporarySuffix;
@@ -60,7 +61,7 @@ internal sealed class SegmentPool
     }
 
     /// <summary>Opens the next segment, creating it now if none is ready.</summary>
-    /// <exception cref="StorageIoException">None was ready and none could be created.</exception>
+    /// <exception cref="StorageIoException">No spare segment was ready, and none could be created.</exception>
     internal IFile TakeNext(out long sequence)
     {
         BuildNow();
@@ -93,8 +94,9 @@ internal sealed class SegmentPool
     }
 
     /// <summary>Creates the next slice of a spare.</summary>
-    /// <param name="syncsEachSlice">True if others are waiting for the disk, so that it must not get a whole segment to write at once.</param>
-    /// <exception cref="StorageIoException">It failed. If the disk is full, the unfinished spare is removed, and a later attempt may succeed.</exception>
+    /// <param name="syncsEachSlice">True to sync after each slice, so that other writes do not have to wait for a whole segment.</param>
+    /// <exception cref="StorageIoException">The write failed. If the disk is full, the unfinished spare is removed, and a later attempt may
+    /// succeed.</exception>
     internal void BuildSlice(bool syncsEachSlice)
     {
         try
@@ -146,8 +148,8 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Takes back a segment whose entries are no longer needed. It becomes a spare, or is removed if there are enough. The caller must sync
-    /// the directory before it uses a spare.</summary>
+    /// <summary>Takes back a segment whose entries are no longer needed. It becomes a spare, or is removed if there are enough spares. The caller must sync the
+    /// directory before it uses a spare.</summary>
     internal void Recycle(LogSegment segment) => Keep(segment.Sequence, segment.FileBytes);
 
     /// <summary>Closes all open files.</summary>

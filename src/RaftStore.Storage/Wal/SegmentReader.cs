@@ -3,7 +3,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Reads a segment from start to end through a window when the node starts. It changes nothing.</summary>
+/// <summary>Reads a segment sequentially through a buffer (the window) at startup. It never changes the file.</summary>
 internal sealed class SegmentReader : IDisposable
 {
     private const int WindowBytes = 256 << 10;
@@ -29,7 +29,7 @@ internal sealed class SegmentReader : IDisposable
 
     internal string Path { get; }
 
-    /// <summary>The sequence number in its name.</summary>
+    /// <summary>The sequence number in the segment's file name.</summary>
     internal long Sequence { get; }
 
     internal long LengthBytes { get; }

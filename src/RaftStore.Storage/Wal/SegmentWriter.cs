@@ -3,12 +3,12 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Gathers records for a segment and writes them in as few calls as possible: from one buffer that grows as needed, and bodies too large for
-/// it directly from their own memory.</summary>
+/// <summary>Gathers records for a segment and writes them in as few calls as possible. Records are copied to one buffer that grows as needed; a body too large
+/// for the buffer is written directly from its own memory.</summary>
 internal sealed class SegmentWriter
 {
-    /// <summary>Maximum buffer size. Up to here one write costs the same as several small ones; it fits four sealed batches of the usual largest
-    /// size.</summary>
+    /// <summary>Maximum buffer size. Up to this size, one write costs the same as several small writes. The buffer fits four sealed batches of the usual
+    /// largest size.</summary>
     private const int MaxBufferBytes = 1 << 20;
 
     private const int MinBufferBytes = 4 << 10;

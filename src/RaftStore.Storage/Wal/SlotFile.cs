@@ -23,10 +23,10 @@ internal sealed class SlotFile : IDisposable
     internal const int PayloadBytes = 32;
     internal const int SlotCount = 2;
 
-    /// <summary>One slot per 4 KiB block. No sector is larger, so a failed write cannot damage both.</summary>
+    /// <summary>Each slot has its own 4 KiB block. No sector is larger, so a failed write cannot damage both slots.</summary>
     internal const int SlotStrideBytes = 4096;
 
-    /// <summary>Maximum sequence: more than any count can reach in a century, and far from an overflow.</summary>
+    /// <summary>The maximum sequence number or count. No counter reaches it in a century, and it is far from overflowing.</summary>
     internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;
@@ -62,7 +62,7 @@ internal sealed class SlotFile : IDisposable
     }
 
     /// <summary>Opens the file and reads the newest intact value.</summary>
-    /// <exception cref="DataDirectoryException">Neither slot is intact, or they are from another cluster or have a newer format.</exception>
+    /// <exception cref="DataDirectoryException">Neither slot is intact, or the file belongs to another cluster or has a newer format.</exception>
     internal static SlotFile Open(IFileSystem files, string path, uint magic, ClusterId cluster, Span<byte> payload)
     {
         SlotFile slots = new(files.Open(path, FileOpenMode.ReadWrite), path, magic, cluster);
@@ -88,8 +88,8 @@ internal sealed class SlotFile : IDisposable
         }
     }
 
-    /// <summary>Writes a value to both slots, the second one only after the first is durable. The slot with the newest value comes last: if the other
-    /// is damaged, it holds the only copy.</summary>
+    /// <summary>Writes a value to both slots, the second one only after the first is durable. The slot with the newest value is overwritten last, because it
+    /// holds the only copy if the other slot is damaged.</summary>
     internal void WriteBothDurably(ReadOnlySpan<byte> payload)
     {
         _sequence++;
@@ -99,7 +99,7 @@ internal sealed class SlotFile : IDisposable
         _file.DataSync();
     }
 
-    /// <summary>Writes a value to the slot with the older one, without syncing it.</summary>
+    /// <summary>Overwrites the older slot with a value, without syncing the file.</summary>
     internal void WriteAlternating(ReadOnlySpan<byte> payload)
     {
         _sequence++;

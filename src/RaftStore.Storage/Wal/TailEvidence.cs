@@ -7,8 +7,9 @@ internal readonly record struct TailEvidence(LogPosition ProvenDurable, long Tor
 {
     private const int WindowBytes = 16 << 10;
 
-    /// <summary>Searches for intact records after a position. A record names its own segment and offset, so leftovers in a recycled segment are not
-    /// mistaken for one. It also says how far the log was durable when it was written; that stays true, because the log is never rewound.</summary>
+    /// <summary>Searches for intact records after a position. A record names its own segment and offset, so leftovers in a recycled segment are not mistaken
+    /// for current records. A record also says how far the log was durable when the record was written; that stays true, because the log is never
+    /// rewound.</summary>
     /// <param name="limitBytes">Where to stop searching.</param>
     internal static TailEvidence Collect(SegmentReader reader, long fromBytes, long limitBytes, uint epoch)
     {
@@ -21,7 +22,7 @@ internal readonly record struct TailEvidence(LogPosition ProvenDurable, long Tor
             ReadOnlySpan<byte> window = reader.Peek(offset, (int)Math.Min(WindowBytes, end + RecordHeader.Bytes - offset));
             if (window.Length > RecordHeader.Bytes && window.IndexOfAnyExcept((byte)0) < 0)
             {
-                // Most bytes after the end of a log are zeros. Those at the end of the window are searched again, in case a record begins there.
+                // Most bytes after the end of a log are zeros. The last bytes of the window are searched again, in case a record begins there.
                 offset += window.Length - RecordHeader.Bytes;
                 continue;
             }

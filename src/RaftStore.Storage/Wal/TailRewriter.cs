@@ -13,7 +13,7 @@ internal static class TailRewriter
     /// <summary>Makes the log durable up to its end.</summary>
     /// <param name="noted">How far the log was recorded as durable; that part had been synced.</param>
     /// <param name="end">Where the log was found to end.</param>
-    /// <param name="endChain">The checksum of the last record before that.</param>
+    /// <param name="endChain">The checksum of the last record before the end of the log.</param>
     /// <exception cref="StorageIoException">The log is not known to be durable: nothing may rely on it.</exception>
     internal static void MakeDurable(IFileSystem files, string directory, LogPosition noted, LogPosition end, uint endChain)
     {
@@ -22,8 +22,8 @@ internal static class TailRewriter
             return;
         }
 
-        // A segment is started only once the previous one is durable, so only the last one is in doubt. It is in doubt as a whole, because a full disk may
-        // have lost a write before the one for which it reported an error.
+        // A segment is started only once the previous segment is durable, so only the last segment may not be. Rewrite all of it, because a full disk may have
+        // lost a write earlier than the write that reported the error.
         using (IFile file = files.Open(WalDirectory.SegmentPath(directory, end.Segment), FileOpenMode.ReadWrite))
         {
             Rewrite(file, end.OffsetBytes);
@@ -45,8 +45,8 @@ internal static class TailRewriter
         }
     }
 
-    /// <summary>Checks that the disk now holds the bytes that the start had read. The system may drop a page that it considers clean at any time, and
-    /// then show what the disk had held all along.</summary>
+    /// <summary>Checks that the disk now holds the bytes that were read at startup. The kernel may evict a page that it considers clean at any time, and later
+    /// reads then return the older bytes from the disk.</summary>
     private static void CheckUnchanged(IFileSystem files, string directory, LogPosition end, uint endChain)
     {
         using SegmentReader reader = new(files, directory, end.Segment);

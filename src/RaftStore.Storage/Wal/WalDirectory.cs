@@ -7,13 +7,12 @@ namespace RaftStore.Storage.Wal;
 /// an order that distinguishes a log that was never started from one that lost a file.</summary>
 internal static class WalDirectory
 {
-    /// <summary>Advice for an untrustworthy log.</summary>
+    /// <summary>The advice that error messages give the operator when the log cannot be trusted.</summary>
     internal const string Advice = "Keep this directory. Replace the node, or restore a backup if it was the only one";
 
     private const string SegmentSuffix = ".wal";
     private const int SequenceDigits = 16;
 
-    /// <summary>The path of a segment.</summary>
     internal static string SegmentPath(string directory, long sequence)
         => DurableFiles.Combine(directory, sequence.ToString("x16", CultureInfo.InvariantCulture) + SegmentSuffix);
 
@@ -36,7 +35,7 @@ internal static class WalDirectory
         return sequences;
     }
 
-    /// <summary>True if a log was started here. Any file that is missing was then lost.</summary>
+    /// <summary>True if a log was initialized in this directory. In that case, a missing file means data loss.</summary>
     internal static bool IsInitialized(IFileSystem files, string directory)
         => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableEndFile.Name));
 
@@ -55,7 +54,7 @@ internal static class WalDirectory
         DurableEndFile.Create(files, directory, cluster);
     }
 
-    /// <summary>Makes sure that both small files exist, and starts a log if there was none.</summary>
+    /// <summary>Makes sure that the <c>hardstate</c> and <c>durable</c> files exist, and starts a log if there was none.</summary>
     /// <exception cref="DataDirectoryException">A file is missing, and no crash can have removed it.</exception>
     internal static void InitializeIfEmpty(IFileSystem files, string directory, ClusterId cluster)
     {
@@ -69,7 +68,7 @@ internal static class WalDirectory
             return;
         }
 
-        // First hardstate, then durable, each durable before the next step, and only then segments.
+        // The files are created in this order, each synced before the next: "hardstate", "durable", then the segments.
         string hardState = DurableFiles.Combine(directory, HardStateFile.Name);
         string durable = DurableFiles.Combine(directory, DurableEndFile.Name);
         bool hasSegments = ListSegments(files, directory).Count > 0;

@@ -10,8 +10,8 @@ public sealed class WalOptions
     /// <summary>Maximum number of used segments kept for reuse, besides the one spare that is always ready.</summary>
     public int MaxRecycledSegments { get; init; } = 2;
 
-    /// <summary>Maximum bytes of the log kept for followers that are behind, even though a snapshot covers them. It is also at most a quarter of the
-    /// disk that would otherwise be free. A follower that needs more gets the snapshot. A full disk takes all of it back.</summary>
+    /// <summary>Maximum bytes of the log kept for followers that are behind, even though a snapshot covers them. At most a quarter of the otherwise free disk
+    /// space is used. A follower that needs more gets the snapshot. If the disk fills up, these entries are released.</summary>
     public long MaxRetainedBytes { get; init; } = 1L << 30;
 
     /// <summary>How many bytes to retain, given the bytes that are free or used by the log: at most a quarter. The rest is for the next snapshot, and for new

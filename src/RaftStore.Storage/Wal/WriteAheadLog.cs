@@ -44,10 +44,10 @@ public sealed class WriteAheadLog : IDisposable
         Reader = new LogReader(files, directory);
     }
 
-    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>, the last entry
-    /// of the newest valid snapshot ((0, 0) for none).</summary>
+    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>, the last entry of the
+    /// newest valid snapshot ((0, 0) for none).</summary>
     /// <param name="sink">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
-    /// <exception cref="DataDirectoryException">It is damaged, from another cluster or too new, or there is a gap between it and the snapshot.</exception>
+    /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, or starts after the snapshot ends.</exception>
     public static WriteAheadLog Open(
         IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, ReplaySink? sink = null)
     {
@@ -107,7 +107,7 @@ public sealed class WriteAheadLog : IDisposable
     /// more than its batch, and the rest of a segment is lost if the next record does not fit.</summary>
     public long ReservedBytes => _pool.SpareBytes + Math.Max(0, _segments.Count > 0 ? _segments[^1].FileBytes - _writer.EndBytes : 0);
 
-    /// <summary>Bytes of records that no snapshot covers. They decide when to take one.</summary>
+    /// <summary>Bytes of records that no snapshot covers. This size determines when the next snapshot is taken.</summary>
     public long LengthBytes => _extent.LengthBytes;
 
     /// <summary>The last entry that a snapshot is known to cover.</summary>
@@ -116,8 +116,8 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.</summary>
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
-    /// <summary>True if the spare can no longer wait until the log is idle. Once a quarter of the current segment is full, the spare is written twice as fast
-    /// as the segment fills, so it is ready at three quarters.</summary>
+    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. Once a quarter of the current segment is full,
+    /// the spare is written twice as fast as the segment fills, so it is ready at three quarters.</summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
     /// <summary>Adds a request to the next <see cref="Sync"/>. A hard state is durable when this returns, so that no entry of its term can reach the
@@ -157,7 +157,7 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Writes everything appended since the last call, and returns once it is durable.</summary>
-    /// <exception cref="StorageIoException">None of it may be acknowledged, now or later: the node must stop. Every later call fails too.</exception>
+    /// <exception cref="StorageIoException">No appended request may be acknowledged, now or later: the node must stop. Every later call fails too.</exception>
     public void Sync()
     {
         CheckUsable();
@@ -196,7 +196,7 @@ public sealed class WriteAheadLog : IDisposable
             count++;
         }
 
-        // Before anything is recycled, so that a reader can tell this from damage.
+        // Update the reader before recycling any segment, so that the reader can distinguish a purge from corruption.
         Reader.Follow(_extent, _segments[count..], _epoch);
         if (count == 0)
         {
@@ -263,7 +263,7 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Whether the scanned log continues from the snapshot; see <see cref="LogReplay.ContinuesFrom"/>.</summary>
-    /// <exception cref="DataDirectoryException">They do not fit together.</exception>
+    /// <exception cref="DataDirectoryException">The log and the snapshot are inconsistent.</exception>
     internal static bool ContinuesFrom(EntryId snapshot, ScannedLog scanned, string directory)
     {
         bool continuesFromSnapshot = scanned.Replay.ContinuesFrom(snapshot, out string? error);
@@ -294,12 +294,12 @@ public sealed class WriteAheadLog : IDisposable
         _checkpoint = CheckpointFile.Open(_files, _directory, _cluster);
         if (snapshot.Term > _hardState.Value.Term)
         {
-            // A leader's snapshot was installed, and the process died before it wrote down the leader's term. It gave no vote in that term, since a
-            // vote is sent only once it is durable.
+            // A leader's snapshot was installed, and the process died before it saved the leader's term. The node cast no vote in that term, since a vote is
+            // sent only once it is durable.
             _hardState.Write(new HardState(snapshot.Term, NodeId.None));
         }
 
-        // The new epoch is durable before any record uses it, so bytes that an earlier process wrote after the end can never be mistaken for ours.
+        // The new epoch is durable before any record uses it, so bytes that an earlier process wrote past the end are never mistaken for new records.
         _durable.WriteBothDurably(new DurableEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
         _pool.Adopt(scanned.Spares);
         foreach (long sequence in scanned.Leftovers)
@@ -366,7 +366,7 @@ public sealed class WriteAheadLog : IDisposable
         segment.FileBytes = Math.Max(segment.FileBytes, _writer.EndBytes);
     }
 
-    /// <summary>Switches to the next segment. The previous one is durable as a whole before the new header is written, because the header proves it.</summary>
+    /// <summary>Switches to the next segment. The previous segment is synced completely first, because the new header records it as durable.</summary>
     private void BeginNextSegment()
     {
         long previousEnd = _writer.HasFile ? _writer.EndBytes : 0;
@@ -383,7 +383,7 @@ public sealed class WriteAheadLog : IDisposable
         _segments.Add(new LogSegment(sequence, file.LengthBytes, _extent.Last.Index));
     }
 
-    /// <summary>Records how far the log is durable, before anyone is told. It is not synced: see <see cref="DurableEndFile"/>.</summary>
+    /// <summary>Records how far the log is durable, before the sync is reported. The record itself is not synced: see <see cref="DurableEndFile"/>.</summary>
     private void NoteDurableEnd()
     {
         _durableEnd = new LogPosition(_segments[^1].Sequence, _writer.EndBytes);
@@ -391,7 +391,7 @@ public sealed class WriteAheadLog : IDisposable
         Reader.Follow(_extent, _segments, _epoch);
     }
 
-    /// <summary>Returns only if nothing has failed and the log is open.</summary>
+    /// <summary>Throws if an earlier operation has failed or the log is closed.</summary>
     internal void CheckUsable()
     {
         if (_failure is StorageIoException first)
