@@ -73,8 +73,8 @@ public readonly record struct EntryId(long Index, long Term)
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);
 
-/// <summary>Identifies one <see cref="State.PersistRequest"/>. A completion from the disk names its request, never "up to index N", so that an entry replaced
-/// in the meantime does not count as durable.</summary>
+/// <summary>Identifies one <see cref="State.PersistRequest"/>. The disk reports a finished write by this token and never by a log index, so that an entry
+/// replaced in the meantime does not count as durable.</summary>
 public readonly record struct PersistToken(long Value);
 
 /// <summary>Identifies one request for a read index. The caller chooses it and never reuses it, not even for a retry.</summary>

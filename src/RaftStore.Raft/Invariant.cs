@@ -17,7 +17,7 @@ public sealed class RaftInvariantException : Exception
 public static class Invariant
 {
     /// <summary>Returns only if the rule holds.</summary>
-    /// <param name="holds">One condition.</param>
+    /// <param name="holds">True if the rule holds.</param>
     /// <param name="message">The rule and the numbers; formatted only if the rule is broken.</param>
     /// <exception cref="RaftInvariantException">The rule is broken.</exception>
     public static void Check([DoesNotReturnIf(false)] bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref Message message)

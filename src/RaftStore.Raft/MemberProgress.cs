@@ -2,7 +2,7 @@ namespace RaftStore.Raft;
 
 /// <summary>What a leader knows about a member.</summary>
 /// <param name="Id">The member; the leader itself is included.</param>
-/// <param name="MatchIndex">The last entry known to be durable there.</param>
+/// <param name="MatchIndex">The last entry known to be durable on the member.</param>
 /// <param name="State">How the leader sends entries to the member.</param>
 /// <param name="LastContactMs">Milliseconds since the member last responded; -1 if it never has, and 0 for the leader itself.</param>
 /// <param name="AppliedIndex">The last applied index that the member reported.</param>

@@ -14,7 +14,7 @@ public enum ProposeStatus
 }
 
 /// <summary>The result of a proposal.</summary>
-/// <param name="Status">Whether it was appended.</param>
-/// <param name="FirstIndex">The index of the first entry; the others follow it. Set only if appended.</param>
-/// <param name="Term">Their term. Set only if appended.</param>
+/// <param name="Status">Whether the proposal was appended.</param>
+/// <param name="FirstIndex">The index of the first entry; the other entries follow it. Set only if appended.</param>
+/// <param name="Term">The term of the entries. Set only if appended.</param>
 public readonly record struct ProposeResult(ProposeStatus Status, long FirstIndex, long Term);

@@ -15,7 +15,7 @@ public enum TransferStatus
     /// <summary>Another transfer is in progress.</summary>
     Pending,
 
-    /// <summary>The target is not another voter, or there is none.</summary>
+    /// <summary>The target is not another voter, or the leader found no suitable voter.</summary>
     NoSuchVoter,
 
     /// <summary>The target does not respond, or is too far behind for a quick transfer.</summary>

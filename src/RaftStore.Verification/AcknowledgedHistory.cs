@@ -1,8 +1,8 @@
 namespace RaftStore.Verification;
 
 /// <summary>Records what clients were told and checks rules that must always hold: no acknowledged write is lost, and no read is older than a response given
-/// before it began. Every response names the store's revision, so the order can be checked without a search. Any thread may use it.</summary>
-/// <remarks>It finds less than a search for a linearization would, but it never reports a false alarm.</remarks>
+/// before it began. Every response names the store's revision, so the order can be checked without a search. Thread-safe.</summary>
+/// <remarks>This check finds fewer violations than a search for a linearization would, but it never reports a false alarm.</remarks>
 public sealed class AcknowledgedHistory
 {
     private readonly Lock _lock = new();
@@ -23,7 +23,7 @@ public sealed class AcknowledgedHistory
     }
 
     /// <summary>Call this just before sending a request.</summary>
-    /// <returns>The highest revision in any response so far; the request must not be older than that.</returns>
+    /// <returns>The highest revision in any response so far; the response to the new request must not have a lower revision.</returns>
     public long Begin()
     {
         lock (_lock)
@@ -32,7 +32,7 @@ public sealed class AcknowledgedHistory
         }
     }
 
-    /// <summary>A write was acknowledged.</summary>
+    /// <summary>Records an acknowledged write.</summary>
     /// <param name="value">The written value, unique among all writes; null for a delete.</param>
     /// <param name="revision">The revision in the response.</param>
     /// <param name="begun">The result of <see cref="Begin"/> before the request was sent.</param>
@@ -45,7 +45,7 @@ public sealed class AcknowledgedHistory
         }
     }
 
-    /// <summary>A write ended with an unknown outcome: it may take effect later, once, or never.</summary>
+    /// <summary>Records a write with an unknown outcome. The write may take effect once, at any later time, or never.</summary>
     public void WriteUnknown(string key, string? value)
     {
         lock (_lock)
@@ -54,7 +54,7 @@ public sealed class AcknowledgedHistory
         }
     }
 
-    /// <summary>A linearizable read was answered.</summary>
+    /// <summary>Records the response to a linearizable read.</summary>
     /// <param name="value">The returned value; null if the key did not exist.</param>
     /// <param name="modRevision">The revision of that value; 0 if the key did not exist.</param>
     /// <param name="storeRevision">The store's revision in the response.</param>
@@ -97,7 +97,7 @@ public sealed class AcknowledgedHistory
     {
         foreach (Write write in _writes)
         {
-            // A delete of a missing key creates no revision, so its response may repeat the previous one.
+            // A delete of a missing key creates no revision, so its response may repeat the previous revision.
             if (write.Revision >= 0 && (write.Value is null ? write.Revision < write.Begun : write.Revision <= write.Begun))
             {
                 violations.Add(

@@ -39,7 +39,7 @@ public sealed record CheckResult(
 /// <param name="Title">What is wrong, in one sentence.</param>
 /// <param name="Piece">The operations that cannot all be right, ordered by the time they were sent.</param>
 /// <param name="Sentences">One sentence per operation, and then the reason why no order explains them.</param>
-/// <param name="IsShortest">True if every operation in the piece is needed. False if the time for shrinking ran out.</param>
+/// <param name="IsShortest">True if every operation in <c>Piece</c> is needed for the proof. False if the time for shrinking ran out.</param>
 public sealed record Violation(string Key, string Title, IReadOnlyList<Operation> Piece, IReadOnlyList<string> Sentences, bool IsShortest)
 {
     /// <summary>The whole text, one sentence per line.</summary>

@@ -164,8 +164,8 @@ internal sealed class HistoryCheck
         }
     }
 
-    /// <summary>Reports the shortest piece that proves the fault.</summary>
-    /// <param name="disagreement">A contradiction found without a search; it then provides the title.</param>
+    /// <summary>Reports the smallest set of operations that proves the fault.</summary>
+    /// <param name="disagreement">A contradiction found without a search, if any. It becomes the title of the report.</param>
     private void ReportMinimal(KeyFacts facts, string? disagreement)
     {
         if (IsFull)

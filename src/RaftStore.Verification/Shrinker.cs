@@ -6,19 +6,17 @@ using RaftStore.Verification.Search;
 namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
-/// <remarks>
-/// An operation that is left out is not forgotten but treated as unknown: a read then proves nothing, and a write may have taken effect at any time after it
-/// was sent, or never. Any order that explained the whole history would also explain the rest. So a piece that cannot be explained proves by itself that the
-/// history cannot be either. Shrinking has three steps. It finds the earliest end at which the history is already bad, then the latest start, and then leaves
-/// out every group of operations that it can, halving the groups down to single operations.
-/// </remarks>
+/// <remarks> An operation that is left out is not forgotten but treated as unknown: a read then proves nothing, and a write may have taken effect at any time
+/// after it was sent, or never. Any order that explained the whole history would also explain the rest. So if no order explains the remaining operations (the
+/// piece), none explains the history. Shrinking has three steps. It finds the earliest end at which the history already fails, then the latest start, and then
+/// leaves out every group of operations that it can, halving the groups down to single operations. </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     private bool IsTimeUp => _clock.Elapsed > options.ShrinkTimeout;
 
-    /// <summary>Finds the shortest piece possible in the given time.</summary>
+    /// <summary>Finds the smallest failing part of the history that the shrink timeout allows.</summary>
     /// <param name="events">A history that no order explains.</param>
     public Violation Shrink(IReadOnlyList<KeyEvent> events)
     {
@@ -30,7 +28,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return Describe(kept, byEnd, isShortest);
     }
 
-    /// <summary>Applies one step. No order may explain the operations that remain.</summary>
+    /// <summary>Runs one shrinking step, unless shrinking is off. The step must return a history that still fails.</summary>
     private KeyEvent[] Keep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) => options.ShrinkTimeout > TimeSpan.Zero ? step(events) : events;
 
     private KeyEvent[] EarliestEnd(KeyEvent[] byEnd)
@@ -64,7 +62,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return byEnd[low..];
     }
 
-    /// <summary>Drops the rule that an operation must come after earlier responses about any key, if the piece is bad without it.</summary>
+    /// <summary>Drops the rule that an operation must come after earlier responses about any key, if the history still fails without that rule.</summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = Floor.None })];
@@ -73,7 +71,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
 
     private (KeyEvent[] Kept, bool IsDone) WithoutGroups(KeyEvent[] kept, KeyEvent[] all)
     {
-        // Plain reads and writes are easier to understand, so the others are removed first.
+        // Plain reads and writes are easier to understand, so the other operations are removed first.
         foreach (Func<KeyEvent, bool> isObscure in new Func<KeyEvent,
             bool>[] { entry => entry.Source.IsRange, entry => entry.IsPast, entry => entry.Source.IsWrite && entry.Effect == Effect.None })
         {

@@ -14,9 +14,9 @@ public sealed partial class RaftNode
     private readonly TermGuard _termGuard;
     private Role _role;
 
-    /// <summary>Starts as a follower in the term that the disk held.</summary>
+    /// <summary>Starts as a follower in the term that was read from disk.</summary>
     /// <exception cref="ArgumentException">An option is out of range.</exception>
-    /// <exception cref="RaftInvariantException">The data on disk is impossible: entries with gaps, or above the term.</exception>
+    /// <exception cref="RaftInvariantException">The data on disk is impossible: the log has gaps, or an entry's term is too high.</exception>
     public RaftNode(RaftOptions options, RaftInitialState initial)
     {
         options.Validate();
@@ -61,7 +61,7 @@ public sealed partial class RaftNode
                 VoteRules.Respond(request, _state, mayGrant: !_role.IsInContactWithLeader && _termGuard.IsPlausible(request, _role));
                 return;
             case VoteRequest { IsTransfer: false } request when request.Term > Term && _role.IsInContactWithLeader:
-                // Thesis §4.2.3: while there is a leader, a node that cannot hear it changes neither terms nor votes.
+                // Thesis §4.2.3: while there is a leader, a candidate that cannot hear the leader must not change this node's term or get its vote.
                 return;
             case PreVoteResponse { VoteGranted: true } response:
                 if (response.Term == Term + 1)
@@ -116,14 +116,14 @@ public sealed partial class RaftNode
         return _role.Propose(commands, lengthBytes);
     }
 
-    /// <summary>Changes the members, if this node leads. Voters change through a joint configuration. Once that has committed, this leader or a later one
-    /// ends it without being asked (thesis §4.3).</summary>
+    /// <summary>Changes the members, if this node leads. Voters change through a joint configuration. Once the joint configuration has committed, this leader
+    /// or a later leader leaves it automatically (thesis §4.3).</summary>
     /// <returns>Whether the change started. If appended, the change is done once that entry has committed and no joint configuration is active. Until then a
     /// new leader may undo it.</returns>
     public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
 
-    /// <summary>Transfers leadership to another voter (thesis §3.10). Meanwhile proposals are refused. It ends when another node leads, or after a minimum
-    /// election timeout; then this node accepts proposals again.</summary>
+    /// <summary>Transfers leadership to another voter (thesis §3.10). Meanwhile proposals are refused. The transfer ends when another node leads, or after a
+    /// minimum election timeout; then this node accepts proposals again.</summary>
     /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the one with the longest log.</param>
     public TransferStatus TransferLeadership(NodeId target) => _role.TransferLeadership(target);
 
@@ -131,7 +131,7 @@ public sealed partial class RaftNode
     /// success or failure.</summary>
     public void ReadIndex(ReadId id) => _role.ReadIndex(id);
 
-    /// <summary>Learns a commit index from a message of the caller's own protocol. It counts only if the sender is the leader of this term.</summary>
+    /// <summary>Learns a commit index from a message of the caller's own protocol. The index is ignored unless the sender leads in this term.</summary>
     public void LearnCommit(Message carrier, long commitIndex)
     {
         if (_role is Follower follower && (carrier.From, carrier.Term) == (follower.LeaderId, Term))
@@ -140,7 +140,7 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>The work to do now. Call it after every run of inputs, until it is empty.</summary>
+    /// <summary>Returns the work to do now. Call this after every series of inputs, until the result is empty.</summary>
     public Ready TakeReady()
     {
         ReadyBuilder output = _state.Output;
@@ -150,8 +150,8 @@ public sealed partial class RaftNode
         return output.Take();
     }
 
-    /// <summary>The next committed batch after an entry, which may not be durable here yet. Null if there is none. Applying takes time, so it is not part
-    /// of a <see cref="Ready"/>: the caller asks for the next batch when it is ready for it.</summary>
+    /// <summary>The next committed batch after the given entry, or null. The batch may not be durable on this node yet. Applying takes time, so batches are not
+    /// part of a <see cref="Ready"/>: the caller asks for them at its own pace.</summary>
     /// <param name="afterIndex">The last entry of the previous batch: the applied entry or a later one.</param>
     public EntryBatch? NextToApply(long afterIndex) => _state.NextToApply(afterIndex);
 
@@ -159,8 +159,8 @@ public sealed partial class RaftNode
     /// <exception cref="RaftInvariantException">The index does not end a committed batch, or was already applied.</exception>
     public void Applied(long index) => _state.ApplyTo(index, _role is Leader leader ? leader.ReplicatedIndex : index);
 
-    /// <summary>Call this once the disk has finished that request and everything in it is durable. Requests finish in order: a later one also covers all
-    /// earlier ones.</summary>
+    /// <summary>Call this once the disk has made the given persist request durable. Requests finish in order, so a token also covers all earlier
+    /// requests.</summary>
     /// <exception cref="RaftInvariantException">No such request was made.</exception>
     public void Persisted(PersistToken token)
     {
@@ -172,7 +172,7 @@ public sealed partial class RaftNode
     /// campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
-    /// <summary>Why this node last stopped leading; has no meaning while it leads.</summary>
+    /// <summary>Why this node last stopped leading. The value has no meaning while it leads.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;
 
     /// <summary>False if too few voters have log space, so that proposals to this leader might never commit.</summary>
@@ -208,14 +208,14 @@ public sealed partial class RaftNode
 
     /// <summary>Replaces this node's applied state with a durable snapshot, whose entries are all committed here. The log stays as it is. The caller must
     /// switch to the new state now, before it applies anything else.</summary>
-    /// <exception cref="RaftInvariantException">It ends before the applied state, beyond the committed entries, or inside a batch.</exception>
+    /// <exception cref="RaftInvariantException">The snapshot ends before the applied state, beyond the committed entries, or inside a batch.</exception>
     public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
 
     /// <summary>Delivers the result of one of the <see cref="Ready.LogFetchRequests"/>.</summary>
     public void LogFetched(LogFetchResponse fetched) => (_role as Leader)?.LogFetched(fetched);
 
     /// <summary>Call this when the transfer of a snapshot to that peer has ended: the peer responded with the whole length, or the sender gave up. The peer is
-    /// probed for what it needs next. A later heartbeat response would show the same; this saves waiting for it.</summary>
+    /// probed for what it needs next. A later heartbeat response would show the same; this call avoids the wait.</summary>
     public void SnapshotSendingEnded(NodeId peer)
     {
         if (peer != Id)
@@ -225,8 +225,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Replaces the log with a received snapshot. Call this once every chunk has arrived and the file is verified and durable.</summary>
-    /// <returns>False if the snapshot is stale, because this node has committed as much already: nothing changed, and the caller drops the file. True:
-    /// the caller must switch to its state now, before it applies anything else.</returns>
+    /// <returns>False if the snapshot is stale, because this node has committed as much already: nothing changed, and the caller drops the file. If true, the
+    /// caller must switch to the snapshot's state now, before it applies anything else.</returns>
     public bool InstallSnapshot(SnapshotMetadata snapshot)
     {
         if (snapshot.LastIncluded.Index <= CommitIndex)
@@ -273,7 +273,7 @@ public sealed partial class RaftNode
                 _state.DroppedMessages++;
                 return;
             case AppendEntries or Heartbeat or Protocol.InstallSnapshot or TimeoutNow:
-                // Figure 2, rules for candidates: only the leader of the term sends these.
+                // Figure 2, rules for candidates: only the leader of the term sends these messages.
                 if (_role is PreCandidate or Candidate)
                 {
                     Become(new Follower(_state));
@@ -291,8 +291,8 @@ public sealed partial class RaftNode
         Become(_role.Step(message));
     }
 
-    // Figure 2, rules for all servers: a higher term makes every node a follower. The running election timeout continues, so that a candidate that
-    // cannot win does not keep the others from trying. A leader has none, so it starts one.
+    // Figure 2, rules for all servers: a higher term makes every node a follower. The running election timeout continues, so that a candidate that cannot win
+    // does not keep other nodes from campaigning. A leader has no election timeout running, so it starts one.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

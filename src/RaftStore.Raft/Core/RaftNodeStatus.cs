@@ -20,7 +20,7 @@ public sealed partial class RaftNode
     /// <summary>The leader of <see cref="Term"/>; <see cref="NodeId.None"/> if it is not known.</summary>
     public NodeId Leader => _role.LeaderId;
 
-    /// <summary>True if <see cref="Leader"/> was heard within the last minimum election timeout, or is this node and has its quorum.</summary>
+    /// <summary>True if <see cref="Leader"/> was heard within the minimum election timeout, or if this node leads and has a quorum.</summary>
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
@@ -69,10 +69,10 @@ public sealed partial class RaftNode
     /// <summary>The log in memory, for a simulation that checks rules between two steps.</summary>
     internal RaftLog Log => _state.Log;
 
-    /// <summary>The node's options, for the same simulation.</summary>
+    /// <summary>The node's options, exposed for simulations.</summary>
     internal RaftOptions Options => _state.Options;
 
-    /// <summary>How the leader sends to each follower, ordered by id; empty on other nodes.</summary>
+    /// <summary>The replication progress of each follower, ordered by id; empty unless this node leads.</summary>
     internal ReadOnlySpan<Progress> Followers => _role is Leader leader ? leader.Followers : [];
 
     /// <summary>The number of reads waiting for a confirmation here.</summary>

@@ -4,31 +4,30 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Core;
 
-/// <summary>Decides which messages count, and how high a term this node accepts. In Figure 2, a node adopts any higher term it hears of. But anybody who can
-/// reach a peer port can send one, and a term never goes back: one message with the highest possible term would prevent every later election.</summary>
+/// <summary>Decides which messages and terms this node accepts. In Figure 2, a node adopts any higher term it hears of. But anybody who can reach a peer port
+/// can send a term, and a term never goes back: one message with the highest possible term would prevent every later election.</summary>
 /// <remarks>
 /// <list type="bullet">
-/// <item>This node accepts a member's term if elections could have raised it that far.</item>
-/// <item>A node that is in no known configuration changes neither term nor role while there is a leader. It may still be a member, through entries that are
-/// missing here, and may hold the only log that can win an election (thesis §4.1). So its messages count once there has been no leader for a long time.</item>
-/// </list>
-/// </remarks>
+/// <item>This node accepts a member's term if elections could have raised the term that far.</item>
+/// <item>While there is a leader, a sender that is in no known configuration cannot change this node's term or role. But entries that this node lacks may have
+/// added the sender, and only its log may be able to win an election (thesis §4.1). So its messages are accepted after a long time without a leader.</item>
+/// </list> </remarks>
 internal sealed class TermGuard(CoreState state)
 {
     /// <summary>How far a term may be above the highest one that a member has used. One election per second would take twelve days to get there, so a node that
     /// was away can still rejoin.</summary>
     public const long MaxTermsAhead = 1 << 20;
 
-    /// <summary>The same limit for a non-member. It is so small that the members still accept this node's term after it has adopted one from a
-    /// non-member.</summary>
+    /// <summary>How far a non-member's term may be above the highest term that a member has used. The limit is small, so that the members still accept this
+    /// node's term after it has adopted a non-member's term.</summary>
     public const long MaxNonMemberTermsAhead = MaxTermsAhead / 64;
 
-    /// <summary>The highest term accepted from a member. Terms from non-members do not count: otherwise they could raise this node's term step by step, until
-    /// the members refuse it.</summary>
+    /// <summary>The highest term accepted from a member. Terms from non-members are not recorded here: otherwise non-members could raise this node's term step
+    /// by step, until the members refuse it.</summary>
     private long _highestMemberTerm = state.Term;
 
-    /// <summary>True if this sender may send this kind of message. A removed node may not campaign, and a response counts only from a node that was asked. A
-    /// leader counts until its removal is committed.</summary>
+    /// <summary>True if this sender may send this kind of message. A removed node may not campaign, and a response is accepted only from a node that was asked.
+    /// A leader's messages are accepted until its removal is committed.</summary>
     public bool MayReceive(Message message, Role role) => message switch
     {
         PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From),
@@ -39,10 +38,10 @@ internal sealed class TermGuard(CoreState state)
         _ => state.Configuration.IsMember(message.From) || role.ExpectsResponsesFrom(message.From),
     };
 
-    /// <summary>True if that sender may move this node to the term it names.</summary>
+    /// <summary>True if the sender may raise this node's term to the term in the message.</summary>
     public bool IsPlausible(Message message, Role role) => IsPlausible(message.Term, IsTrusted(message.From, role));
 
-    /// <summary>True if this node accepts the message and its term, which is not below its own.</summary>
+    /// <summary>True if this node accepts the message and its term. The message's term must not be below this node's term.</summary>
     public bool TryAcceptTerm(Message message, Role role)
     {
         bool isTrusted = IsTrusted(message.From, role);

@@ -2,14 +2,14 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Log;
 
-/// <summary>The active configuration, and those at every entry that may still be truncated or go into a snapshot. A configuration takes effect with its entry,
-/// committed or not (thesis §4.1).</summary>
-/// <remarks>Within a state: indexes rise strictly; the first is that of the newest configuration at or before the applied entry.</remarks>
+/// <summary>The active configuration, and the earlier configurations that a truncation or a snapshot may still need. A configuration takes effect with its
+/// entry, committed or not (thesis §4.1).</summary>
+/// <remarks>Invariants: the indexes rise strictly, and the first index belongs to the newest configuration at or before the applied entry.</remarks>
 internal sealed class ConfigurationLog
 {
     private readonly List<(long Index, Configuration Configuration)> _entries = [];
 
-    // A node that joins is told the current members, and then receives old entries with earlier ones.
+    // A node that joins is told the current members, and then receives old entries that contain earlier configurations.
     private readonly Configuration _first;
 
     /// <summary>Starts with the active configuration after entry <paramref name="index"/>.</summary>
@@ -39,7 +39,7 @@ internal sealed class ConfigurationLog
         return _first.IsMember(id);
     }
 
-    /// <summary>The active configuration after that entry, which must not be below the applied one.</summary>
+    /// <summary>The configuration that is active after the given index. The index must not be below the applied index.</summary>
     public Configuration At(long index)
     {
         for (int position = _entries.Count - 1; position > 0; position--)

@@ -1,9 +1,9 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>Tracks which part of the log is on disk. A completion names its request. Entries truncated after that request was made do not become
-/// durable through it, even if other entries now have their indexes (the ABA problem of asynchronous disks).</summary>
-/// <remarks>Between two states: <see cref="DurableIndex"/> falls only through <see cref="Truncated"/>, and every outstanding request claims at most the
-/// entries that were in the log when it was made and have stayed there since.</remarks>
+/// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. If entries were truncated after that request was made, the
+/// new entries at their indexes do not count as durable (the ABA problem of asynchronous disks).</summary>
+/// <remarks>Invariants: <see cref="DurableIndex"/> falls only through <see cref="Truncated"/>, and every outstanding request claims at most the entries that
+/// were in the log when it was made and have stayed there since.</remarks>
 internal sealed class DurabilityTracker(long durableIndex)
 {
     private readonly List<Outstanding> _outstanding = [];
@@ -14,7 +14,7 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// <summary>The last entry that is durable here and has not been replaced since.</summary>
     public long DurableIndex { get; private set; } = durableIndex;
 
-    /// <summary>The request with the newest hard state given to the disk.</summary>
+    /// <summary>The token of the request that carries the newest term and vote.</summary>
     public PersistToken HardStateToken { get; private set; }
 
     /// <summary>The next request's token.</summary>
@@ -26,7 +26,7 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// <summary>Since when the disk has made no progress on outstanding requests, in monotonic milliseconds; -1 if there are none.</summary>
     public long StalledSinceMs => _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
 
-    /// <summary>Records that a request went to the disk. Once that is done, the log on disk ends in <paramref name="lastIndex"/>.</summary>
+    /// <summary>Records that a request went to the disk. Once the request is done, the log on disk ends at <paramref name="lastIndex"/>.</summary>
     public PersistToken Requested(long lastIndex, bool withHardState, long nowMs)
     {
         PersistToken token = NextToken;

@@ -58,8 +58,8 @@ public sealed class EntryBatch
     /// longer one before it allocates anything.</summary>
     public const int MaxLengthBytes = (16 << 20) + (64 << 10);
 
-    /// <summary>A leader seals a batch before it grows beyond this; a larger entry travels alone. Up to this size a sync costs no more than for a small
-    /// write.</summary>
+    /// <summary>A leader seals a batch before it grows beyond this size; a larger entry gets its own batch. Up to this size a sync costs no more than for a
+    /// small write.</summary>
     public const int SealBytes = 256 << 10;
 
     private const ushort Format = 1;
@@ -160,8 +160,8 @@ public sealed class EntryBatch
         return length is >= HeaderBytes + EntryHeaderBytes and <= MaxLengthBytes ? (int)length : -1;
     }
 
-    /// <summary>Reads a batch and checks all of it: checksum, lengths and every entry. It keeps <paramref name="bytes"/>, so the caller must not change
-    /// them afterwards.</summary>
+    /// <summary>Reads a batch and checks all of it: checksum, lengths and every entry. The batch references <paramref name="bytes"/>, so the caller must not
+    /// change the bytes afterwards.</summary>
     /// <returns>Null, and the reason, if the bytes are not a valid batch.</returns>
     public static EntryBatch? TryDecode(ReadOnlyMemory<byte> bytes, out string? error)
     {

@@ -1,11 +1,11 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>A request to read entries from the log on disk, for a follower that needs ones which are no longer in memory.</summary>
-/// <param name="Follower">The follower that needs them.</param>
+/// <summary>A request to read entries from the log on disk, for a follower that needs entries that are no longer in memory.</summary>
+/// <param name="Follower">The follower that needs the entries.</param>
 /// <param name="Term">The term in which this node leads.</param>
-/// <param name="NotAfter">Start after the last entry whose index and term do not exceed these.</param>
+/// <param name="NotAfter">Reading starts after the last entry whose index and term are both at most those of this id.</param>
 /// <param name="UpTo">Stop after the batch with this entry, which is already applied.</param>
-/// <param name="MaxBytes">Maximum bytes of entries; a larger batch comes alone.</param>
+/// <param name="MaxBytes">Maximum bytes of entries; a larger batch is returned alone.</param>
 public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryId NotAfter, long UpTo, int MaxBytes);
 
 /// <summary>The response to a <see cref="LogFetchRequest"/>.</summary>

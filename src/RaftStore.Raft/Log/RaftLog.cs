@@ -1,15 +1,12 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>The part of the log in memory: everything that is not both applied and durable here, plus a window of older batches for followers that are
-/// behind. The unit is the sealed batch.</summary>
-/// <remarks>
-/// Within a state: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never fall,
-/// <see cref="Base"/> ≤ applied ≤ last, and applied is the end of a batch.
-/// Between two states: a batch that was applied is never truncated, and only batches that are applied and durable are evicted.
-/// </remarks>
+/// <summary>The part of the log in memory: everything that is not both applied and durable here, plus a window of older batches for followers that are behind.
+/// The unit is the sealed batch.</summary>
+/// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never fall, <see cref="Base"/> ≤ applied ≤
+/// last, and applied is the end of a batch. A batch that was applied is never truncated, and only batches that are applied and durable are evicted. </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that all followers have may fill 1/32 of the catch-up window. They are kept for a change of leader.</summary>
+    /// <summary>Entries that all followers have may fill 1/32 of the catch-up window. They are kept in case the leader changes.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -31,7 +28,7 @@ internal sealed class RaftLog
     /// <summary>The entry just before the first one in memory. It is applied, so it is committed, and every later leader has it.</summary>
     public EntryId Base { get; private set; }
 
-    /// <summary>The cluster time of the batch that <see cref="Base"/> ends, in milliseconds.</summary>
+    /// <summary>The cluster time of the batch whose last entry is <see cref="Base"/>, in milliseconds.</summary>
     public long BaseClusterTimeMs { get; private set; }
 
     /// <summary>The number of batches in memory.</summary>
@@ -127,7 +124,7 @@ internal sealed class RaftLog
     }
 
     /// <summary>Adds a batch at the end.</summary>
-    /// <exception cref="RaftInvariantException">It does not follow the last one.</exception>
+    /// <exception cref="RaftInvariantException">The batch does not directly follow the last batch.</exception>
     public void Append(EntryBatch batch)
     {
         Invariant.Check(batch.FirstIndex == Last.Index + 1, $"a batch that begins at {batch.FirstIndex} cannot follow entry {Last}");
@@ -143,7 +140,7 @@ internal sealed class RaftLog
     }
 
     /// <summary>Removes every entry from <paramref name="index"/> onwards. The index must begin a batch.</summary>
-    /// <exception cref="RaftInvariantException">It does not begin a batch, or is applied.</exception>
+    /// <exception cref="RaftInvariantException">The index does not begin a batch, or is already applied.</exception>
     public void TruncateFrom(long index)
     {
         Invariant.Check(index > AppliedIndex, $"entries from {index} onwards cannot be removed: {AppliedIndex} is applied");
@@ -176,11 +173,10 @@ internal sealed class RaftLog
         Invariant.Check(AppliedIndex == index, $"cannot apply up to {index}: the batch ends in {AppliedIndex}");
     }
 
-    /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches go, because followers may need them from the disk
-    /// later.</summary>
+    /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches are evicted, so that followers can still get them.</summary>
     /// <param name="durableIndex">The last entry that the log on disk has.</param>
-    /// <param name="replicatedIndex">The last entry that no follower needs any more. Up to there, only a small part of the window is used: memory that
-    /// is kept for long survives the young collections, and costs several times its size.</param>
+    /// <param name="replicatedIndex">The last entry that no follower needs any more. Entries up to this index may fill only a small part of the window, because
+    /// long-lived memory survives young-generation garbage collections and costs several times its size.</param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);

@@ -4,10 +4,8 @@ namespace RaftStore.Raft.Membership;
 
 /// <summary>The members of the cluster, and which of them vote. Immutable. A configuration takes effect when it is appended to the log, not when it commits
 /// (thesis §4.1), and reverts if its entry is truncated.</summary>
-/// <remarks>
-/// Members are voters or learners. While voters change, the configuration is <em>joint</em> (thesis §4.3): every decision needs a majority of
-/// <see cref="VoterIds"/> and one of <see cref="OutgoingIds"/>, the voters before the change.
-/// </remarks>
+/// <remarks> Members are voters or learners. While voters change, the configuration is <em>joint</em> (thesis §4.3): every decision needs a majority of
+/// <see cref="VoterIds"/> and a majority of <see cref="OutgoingIds"/>, the voters before the change. </remarks>
 public sealed class Configuration
 {
     private readonly ImmutableArray<NodeId> _ids;
@@ -23,7 +21,7 @@ public sealed class Configuration
     /// <param name="voters">The voters of this configuration.</param>
     /// <param name="outgoing">The voters before the change, if one is in progress: both those that stay voters and those that leave. Otherwise empty.</param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
-    /// <param name="nextId">The id for the next member. If it is not above all ids in use, the one after the highest is taken.</param>
+    /// <param name="nextId">The id for the next member. It is raised to the highest id in use plus one if it is lower than that.</param>
     /// <exception cref="ArgumentException">There is no voter, an id is 0, an id has two descriptions, or a name occurs twice.</exception>
     public Configuration(IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing, IReadOnlyCollection<Member> learners, NodeId nextId)
     {
@@ -47,7 +45,7 @@ public sealed class Configuration
     /// <summary>The ids of <see cref="Voters"/>, in the same order.</summary>
     public ImmutableArray<NodeId> VoterIds { get; }
 
-    /// <summary>The ids of the voters before the current change, in order; empty if there is none.</summary>
+    /// <summary>The ids of the voters before the current change, in order; empty if no change is in progress.</summary>
     public ImmutableArray<NodeId> OutgoingIds { get; }
 
     /// <summary>All members with a vote: <see cref="VoterIds"/> and <see cref="OutgoingIds"/>, each once, in order.</summary>
@@ -74,7 +72,7 @@ public sealed class Configuration
     /// <summary>True if <paramref name="id"/> belongs to the cluster without a vote.</summary>
     public bool IsLearner(NodeId id) => IsMember(id) && !IsVoter(id);
 
-    /// <summary>True if <paramref name="id"/> is the only one with a vote.</summary>
+    /// <summary>True if <paramref name="id"/> is the only voter.</summary>
     public bool IsSoleVoter(NodeId id) => AllVoterIds.Length == 1 && AllVoterIds[0] == id;
 
     /// <summary>True if <paramref name="id"/> belonged to a member that has left. The id is never reused.</summary>

@@ -7,11 +7,11 @@ namespace RaftStore.Raft.Membership;
 /// <param name="ClientAddress">URL where clients reach it; empty if not known yet.</param>
 public sealed record Member(NodeId Id, string Name, string PeerAddress, string ClientAddress)
 {
-    /// <summary>A random number that identifies the data directory that claimed this member's id; 0 if none has. A second directory cannot claim it,
-    /// because it would lack what the first acknowledged.</summary>
+    /// <summary>A random number that identifies the data directory that claimed this member's id; 0 if none has. A second directory cannot claim the id,
+    /// because it would lack the entries that the first directory acknowledged.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>For a learner: the leader makes it a voter once it has caught up. Has no meaning for a voter.</summary>
+    /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Has no meaning for a voter.</summary>
     public bool AutoPromote { get; init; }
 
     /// <summary>For a learner: the voter that it replaces. That voter leaves in the same change that promotes the learner.</summary>

@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Protocol;
 /// code below never computes with numbers that could overflow.</summary>
 internal static class MessageChecks
 {
-    /// <summary>Terms, indexes and times above this are invalid. Two of them can be added without overflow.</summary>
+    /// <summary>Terms, indexes and times above this are invalid. Any two valid numbers can be added without overflow.</summary>
     private const long Highest = 1L << 60;
 
     /// <summary>True if the message is valid in itself, whatever this node's state.</summary>
@@ -65,7 +65,7 @@ internal static class MessageChecks
             && chunk.OffsetBytes + chunk.Data.Length <= snapshot.LengthBytes;
     }
 
-    // Index 0 is the position before the first entry. It has term 0, and nothing else has.
+    // Index 0 is the position before the first entry. Only index 0 has term 0.
     private static bool IsEntry(EntryId entry) => IsNumber(entry.Index) && IsNumber(entry.Term) && (entry.Index == 0) == (entry.Term == 0);
 
     private static bool IsNumber(long value) => value is >= 0 and <= Highest;

@@ -34,23 +34,24 @@ public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId Pr
     : Message(From, To, Term);
 
 /// <summary>The response to <see cref="AppendEntries"/>; a success is sent only once the entries it acknowledges are durable.</summary>
-/// <param name="Success">The receiver has <paramref name="PrevLogIndex"/>, and everything sent after it is durable.</param>
+/// <param name="Success">True if the follower has the entry at <paramref name="PrevLogIndex"/>, and the request's entries are durable.</param>
 /// <param name="PrevLogIndex">Identifies the request: the index of its PrevLog.</param>
 /// <param name="MatchIndex">On success, the last entry in the request, or its PrevLog if it had none. Never more, because the request may be an old one that
 /// arrived late.</param>
-/// <param name="Hint">On refusal the receiver's last entry that can match: nothing after its index does, and its term lets the leader skip a whole term
-/// per round trip (thesis §3.5, the optimisation that backtracks by terms).</param>
+/// <param name="Hint">On refusal, the follower's last entry that can match the leader's log. No later entry matches. The hint's term lets the leader skip a
+/// whole term per round trip (thesis §3.5, the optimisation that backtracks by terms).</param>
 public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bool Success, long PrevLogIndex, long MatchIndex, EntryId Hint)
     : Message(From, To, Term);
 
 /// <summary>Maintains leadership, spreads the commit index and confirms reads (thesis §6.4).</summary>
-/// <param name="LeaderCommit">min(commit index, the receiver's known match index): a heartbeat itself verifies nothing. If the receiver's log ends
-/// before this, it has lost entries that it acknowledged, and it stops.</param>
+/// <param name="LeaderCommit">min(commit index, the receiver's known match index): a heartbeat itself verifies nothing. If the receiver's log ends before this
+/// index, the receiver has lost entries that it acknowledged, and it stops.</param>
 /// <param name="ReadRound">The confirmation round; 0 for none, and then the heartbeat gets no response.</param>
 /// <param name="EchoedStampMs">The receiver's own monotonic time, from its last heartbeat response, or -1.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
-/// <param name="CommitAtEcho">The leader's full commit index. The receiver commits as much of it as its log is known to match. It also bounds how stale
-/// the receiver is: once it has applied this, its state is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/> old.</param>
+/// <param name="CommitAtEcho">The leader's full commit index. The receiver commits up to this index, as far as its log is known to match. The index also bounds
+/// staleness: once the receiver has applied it, the receiver's state is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>
+/// old.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
     : Message(From, To, Term)
 {

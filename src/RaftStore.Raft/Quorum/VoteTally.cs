@@ -3,8 +3,8 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Quorum;
 
-/// <summary>Counts the votes of one election. Each voter counts once, even if its response arrives twice. While voters change, it counts in each majority it
-/// belongs to (thesis §4.3).</summary>
+/// <summary>Counts the votes of one election. Each voter counts once, even if its response arrives twice. In a joint configuration, a vote counts in each
+/// majority that the voter belongs to (thesis §4.3).</summary>
 internal sealed class VoteTally(Configuration configuration)
 {
     private readonly bool[] _responded = new bool[configuration.AllVoterIds.Length];

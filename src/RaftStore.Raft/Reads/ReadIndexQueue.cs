@@ -6,8 +6,8 @@ namespace RaftStore.Raft.Reads;
 internal readonly record struct CheckedRead(NodeId From, ReadId Id, long Index);
 
 /// <summary>The reads that wait until this leader has shown that it still leads (thesis §6.4). A read joins the first confirmation round that starts after it
-/// arrived, never a running one: responses to that round may predate a newer leader that took over before the read began. A majority of responses to a round,
-/// or to a later one, confirms all its reads.</summary>
+/// arrived, never a running round: a newer leader may have taken over after that round's responses but before the read began. A majority of responses to a
+/// round, or to a later one, confirms all its reads.</summary>
 internal sealed class ReadIndexQueue(int maxReads)
 {
     private readonly List<CheckedRead> _waiting = [];
@@ -48,8 +48,8 @@ internal sealed class ReadIndexQueue(int maxReads)
         return position >= 0;
     }
 
-    /// <summary>Starts the next round for the waiting reads, which take <paramref name="readIndex"/>, the current commit index. If it is null they keep
-    /// waiting: no entry of this term is committed yet, so the commit index may lack entries that an earlier leader showed to readers.</summary>
+    /// <summary>Starts the next round for the waiting reads, which take <paramref name="readIndex"/>, the current commit index. If the index is null, the reads
+    /// keep waiting: no entry of this term is committed yet, so the commit index may lack entries that an earlier leader showed to readers.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;

@@ -4,8 +4,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Reads;
 
-/// <summary>The leader's heartbeat rounds. A round that a quorum acknowledges proves that this node still led when the round began. That confirms reads (thesis
-/// §6.4), and dates the last contact with a quorum.</summary>
+/// <summary>The leader's heartbeat rounds. A round that a quorum acknowledges proves that this node still led when the round began. This proof confirms reads
+/// (thesis §6.4), and gives the time of the last contact with a quorum.</summary>
 internal sealed class ReadIndexRounds
 {
     /// <summary>How many rounds' start times are kept. A response to an older round is too old to be useful.</summary>
@@ -39,8 +39,8 @@ internal sealed class ReadIndexRounds
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
     /// <summary>Confirms a follower's read without a round, if that follower and this leader are a quorum, as any two of three voters are.</summary>
-    /// <remarks>The follower asked after the read had arrived, and it still followed this leader then. A newer leader would have needed the vote of one of
-    /// the two, so no write that was acknowledged before the read is missing here.</remarks>
+    /// <remarks>The follower asked after it had received the read, and still followed this leader then. A newer leader would have needed the vote of the
+    /// follower or of this leader, so no write that was acknowledged before the read is missing here.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
         while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out CheckedRead read))
@@ -65,8 +65,8 @@ internal sealed class ReadIndexRounds
         }
     }
 
-    /// <summary>Starts a round for the reads that arrived during the previous one.</summary>
-    /// <returns>True if it started one.</returns>
+    /// <summary>Starts a round for the reads that arrived during the previous round.</summary>
+    /// <returns>True if a round was started.</returns>
     public bool StartRoundIfWanted(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || !_reads.WantsRound)
@@ -79,7 +79,7 @@ internal sealed class ReadIndexRounds
     }
 
     /// <summary>Handles the response to a heartbeat.</summary>
-    /// <returns>False if it names a round or an entry that does not exist.</returns>
+    /// <returns>False if the response names a round or an entry that does not exist.</returns>
     public bool OnResponse(Progress follower, HeartbeatResponse response)
     {
         if (response.ReadRound > _reads.Round || response.AppliedIndex > _state.Log.Last.Index)
@@ -89,7 +89,7 @@ internal sealed class ReadIndexRounds
 
         if (response.ReadRound >= follower.AcknowledgedRound)
         {
-            // Not the maximum: a restarted node's clock may start again from zero, and its disk may lack entries that it had applied.
+            // Take the reported values even if lower: after a restart, a node's clock may start from zero, and its disk may lack entries it had applied.
             follower.StampMs = response.StampMs;
             follower.AppliedIndex = response.AppliedIndex;
             follower.Inflight.ArrivedTo(response.AppliedIndex);
@@ -109,8 +109,8 @@ internal sealed class ReadIndexRounds
         return true;
     }
 
-    /// <summary>Returns every read whose round, or a later one, a majority has responded. The leader counts itself, without waiting for its disk, because it
-    /// knows its own term.</summary>
+    /// <summary>Releases each read once a majority has responded to the read's round or to a later round. The leader counts itself, without waiting for its
+    /// disk, because it knows its own term.</summary>
     public void ReleaseConfirmed()
     {
         long confirmed = ConfirmedRound();
@@ -150,8 +150,8 @@ internal sealed class ReadIndexRounds
 
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {
-        // Before an entry of this term is committed, the commit index may lack entries that an earlier leader acknowledged. Then it cannot limit how stale any
-        // node is, so no timestamp is echoed.
+        // Before an entry of this term is committed, the commit index may lack entries that an earlier leader acknowledged. Such a commit index cannot bound a
+        // follower's staleness, so no timestamp is echoed.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;

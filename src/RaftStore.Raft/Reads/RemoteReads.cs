@@ -11,7 +11,7 @@ internal sealed class RemoteReads(CoreState state)
     /// <summary>The number of reads waiting for a response.</summary>
     public int Count => _pending.Count;
 
-    /// <summary>Asks <paramref name="leader"/>. Fails the read at once if there is no leader or too many reads are waiting.</summary>
+    /// <summary>Asks <paramref name="leader"/> for a read index. Fails the read at once if there is no leader or too many reads wait.</summary>
     public void Request(ReadId id, NodeId leader)
     {
         if (leader.IsNone || _pending.Count >= state.Options.MaxPendingReads)

@@ -1,7 +1,7 @@
 namespace RaftStore.Raft.Replication;
 
 /// <summary>Measures in rounds whether a learner keeps up (thesis §4.2.1). A round ends when the learner holds and has applied everything that the leader's log
-/// held when the round began. If the last round was shorter than an election timeout, the learner can become a voter without a gap.</summary>
+/// held when the round began. If the last round was shorter than an election timeout, the learner can become a voter without delaying commits.</summary>
 internal sealed class CatchUp(RaftOptions options, long lastIndex, long nowMs)
 {
     private long _target = lastIndex;
@@ -19,6 +19,6 @@ internal sealed class CatchUp(RaftOptions options, long lastIndex, long nowMs)
         }
     }
 
-    /// <summary>True if the last round was short and the current one is not long either.</summary>
+    /// <summary>True if the last round took less than the minimum election timeout, and so has the current round so far.</summary>
     public bool IsDone(long nowMs) => _lastRoundWasShort && nowMs - _startMs < options.MinElectionTimeoutMs;
 }

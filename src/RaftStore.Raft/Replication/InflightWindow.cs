@@ -2,8 +2,8 @@ namespace RaftStore.Raft.Replication;
 
 /// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first: at most <see cref="RaftOptions.MaxInflightBytes"/> bytes, except
 /// for a single larger batch, and at most <see cref="RaftOptions.MaxInflightMessages"/> messages that may still be in transit.</summary>
-/// <remarks>A follower whose disk hangs acknowledges nothing, but it applies committed entries and reports that. It gets new entries until the byte limit is
-/// reached.</remarks>
+/// <remarks>A follower whose disk hangs acknowledges nothing, but it still applies committed entries and reports its applied index. The follower gets new
+/// entries until the byte limit is reached.</remarks>
 internal sealed class InflightWindow(RaftOptions options)
 {
     private readonly Queue<(long LastIndex, long Bytes)> _unacknowledged = new();

@@ -2,7 +2,7 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>The entries read ahead from the log on disk for a follower that needs ones no longer in memory. It holds at most twice
+/// <summary>The entries read ahead from the log on disk for a follower that needs entries that are no longer in memory. The window holds at most twice
 /// <see cref="RaftOptions.LogFetchBytes"/>, except for a single larger batch.</summary>
 internal sealed class LogFetchWindow(RaftOptions options)
 {
@@ -12,7 +12,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
     /// <summary>Bytes held.</summary>
     public long Bytes => _entries?.UnappliedBytes ?? 0;
 
-    /// <summary>True if it is time to read more, so that the next entries are ready when these have been sent.</summary>
+    /// <summary>True if it is time to read more, so that the next entries are ready when the held entries have been sent.</summary>
     public bool IsLow => Bytes < options.LogFetchBytes;
 
     /// <summary>The fetched entries, starting with the batch at <paramref name="index"/>; null if it is not held. Earlier entries are released.</summary>
@@ -32,7 +32,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
         return entries;
     }
 
-    /// <summary>The request for the entries after this one; null if it is already in progress.</summary>
+    /// <summary>Builds the request for the entries after the given entry; null if the same request is already in progress.</summary>
     public LogFetchRequest? Request(NodeId follower, long term, EntryId notAfter, long upTo)
     {
         if (_pending?.NotAfter.Index == notAfter.Index)
@@ -45,7 +45,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
     }
 
     /// <summary>Stores the entries that were read.</summary>
-    /// <returns>False if they do not answer the last request.</returns>
+    /// <returns>False if the response does not belong to the last request.</returns>
     public bool TryTake(LogFetchResponse fetched)
     {
         if (_pending != fetched.Request)

@@ -1,23 +1,21 @@
 namespace RaftStore.Raft.Replication;
 
 /// <summary>What a leader knows about one follower, and how it sends to it.</summary>
-/// <remarks>
-/// Within a state: <see cref="MatchIndex"/> &lt; <see cref="NextIndex"/> ≤ last + 1, and <see cref="NextIndex"/> begins a batch.
-/// Between two states: <see cref="MatchIndex"/> never falls.
+/// <remarks> Invariants: <see cref="MatchIndex"/> &lt; <see cref="NextIndex"/> ≤ last + 1, and <see cref="NextIndex"/> begins a batch. <see cref="MatchIndex"/>
+/// never falls.
 /// <list type="bullet">
 /// <item>Probe → Replicate: the follower accepted a probe, so its log matches up to there.</item>
-/// <item>Replicate → Probe: it refused, or the connection broke.</item>
-/// <item>Probe or Replicate → Snapshot: it needs entries that the log on disk no longer holds.</item>
-/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied enough.</item>
-/// </list> An open connection loses nothing, however slow it is. So the leader never resends entries just because a follower is silent. It first asks how far
-/// the follower has got, and the response shows what was lost.
-/// </remarks>
+/// <item>Replicate → Probe: the follower refused a request, or the connection broke.</item>
+/// <item>Probe or Replicate → Snapshot: the follower needs entries that the log on disk no longer holds.</item>
+/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied enough.</item> </list> An open connection loses nothing, however
+/// slow it is. So the leader never resends entries just because a follower is silent. It first asks how far the follower has got, and the response shows what
+/// was lost. </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
-    // The outstanding probe: its last entry, or its PrevLog if it carries none, and its bytes of entries. Null before it is sent.
+    // The outstanding probe: its last entry (its PrevLog if it is empty), and the size of its entries in bytes. Null until the probe is sent.
     private (EntryId Last, long Bytes)? _probe;
 
-    // When the wait for a response began, and how long to wait before asking for it.
+    // When the wait for a response began, and how long to wait before sending an empty AppendEntries.
     private long _awaitedSinceMs;
     private long _responseTimeoutMs = MinResponseTimeoutMs(options);
     private long _leftAtIndex = -1;
@@ -28,13 +26,13 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     public ProgressState State { get; private set; } = ProgressState.Probe;
 
-    /// <summary>matchIndex of Figure 2: the last entry known to be durable there.</summary>
+    /// <summary>matchIndex of Figure 2: the last entry known to be durable on the follower.</summary>
     public long MatchIndex { get; private set; }
 
     /// <summary>nextIndex of Figure 2: where the next message begins. In Replicate it runs ahead of the acknowledged entries.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>While the log on disk is searched for the point where the logs match: the highest term that the entry there can have.</summary>
+    /// <summary>The highest term that the matching entry can have, while the leader searches its log on disk for the point where the logs match.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
     /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries asks about this point.</summary>
@@ -49,7 +47,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>The start of the newest round that the follower acknowledged; -1 for none. It followed this leader at least until then.</summary>
+    /// <summary>When the newest round that the follower acknowledged began; -1 for none. The follower followed this leader at least until then.</summary>
     public long ProvenContactMs { get; set; } = -1;
 
     /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
@@ -70,13 +68,13 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>False if the follower last reported that it may not lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>In Snapshot: entries after this one can be sent.</summary>
+    /// <summary>In the Snapshot state: the index that the follower must reach before the leader can send it entries again.</summary>
     public long LeastIndex { get; private set; }
 
     /// <summary>The last entry of the newest snapshot that the follower reported as received; 0 for none.</summary>
     public long SnapshotIndex { get; set; }
 
-    /// <summary>A learner's progress towards a vote; null for a voter.</summary>
+    /// <summary>A learner's progress towards promotion; null for a voter.</summary>
     public CatchUp? CatchUp { get; set; }
 
     /// <summary>True if a message may be sent now.</summary>
@@ -89,7 +87,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     };
 
     /// <summary>Records that a message was sent.</summary>
-    /// <param name="last">Its last entry, or its PrevLog if it has none.</param>
+    /// <param name="last">The message's last entry, or its PrevLog if it has none.</param>
     public void Sent(EntryId last, long bytes, long nowMs)
     {
         if (State == ProgressState.Probe)
@@ -138,10 +136,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>In Probe: the follower has applied everything up to <paramref name="entry"/>, so its log matches there, whatever its disk has
-    /// finished.</summary>
-    /// <param name="unacknowledged">The bytes that it has not acknowledged, as far as this leader knows. They count towards the window again. Otherwise the
-    /// leader would send another window of entries after each lost connection, and all of them would wait for the follower's disk.</param>
+    /// <summary>In Probe: the follower has applied everything up to <paramref name="entry"/>, so its log matches there, even if the entries are not durable
+    /// yet.</summary>
+    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. They count towards the window again.
+    /// Otherwise the leader would send another window of entries after each lost connection, and all of them would wait for the follower's disk.</param>
     public void HasApplied(EntryId entry, long unacknowledged)
     {
         long index = entry.Index;
@@ -157,7 +155,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         NextIndex = Math.Max(NextIndex, index + 1);
     }
 
-    /// <summary>True if the leader has not dealt with this refusal yet; false for a late one. <paramref name="prevLogIndex"/> identifies the refused
+    /// <summary>True if the leader has not handled this refusal yet; false if the refusal is stale. <paramref name="prevLogIndex"/> identifies the refused
     /// request.</summary>
     public bool IsRefusalNew(long prevLogIndex) => State switch
     {
@@ -176,7 +174,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Starts probing once the log on disk has been searched for the last entry that can match: its index and term do not exceed these.</summary>
+    /// <summary>Starts probing after a search of the log on disk for the last entry whose index and term are at most those of the given entry.</summary>
     public void BecomeProbeNotAfter(EntryId highest)
     {
         BecomeProbe(highest.Index + 1);
@@ -203,7 +201,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>True if the follower was removed, and has either applied the entry that removed it or been silent for two election timeouts.</summary>
+    /// <summary>True if the follower was removed, and either it has applied its removal or two maximum election timeouts have passed since.</summary>
     public bool CanBeDropped(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
 
     /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>

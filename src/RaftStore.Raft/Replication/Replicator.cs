@@ -26,8 +26,8 @@ internal sealed class Replicator
         Reconfigure();
     }
 
-    /// <summary>All nodes that receive entries, except this one, ordered by id: voters, learners, and members that have just left, until they know
-    /// it.</summary>
+    /// <summary>All nodes that receive entries, except this one, ordered by id: voters, learners, and members that have just left, until they learn of their
+    /// removal.</summary>
     public ReadOnlySpan<Progress> Followers => _followers;
 
     /// <summary>The follower with that id.</summary>
@@ -48,7 +48,7 @@ internal sealed class Replicator
     }
 
     /// <summary>Adopts the active configuration. New members are probed from the end of the log. Members that left keep receiving entries until they have
-    /// applied the one that removed them.</summary>
+    /// applied the entry that removed them.</summary>
     public void Reconfigure()
     {
         Configuration configuration = _state.Configuration;
@@ -105,7 +105,7 @@ internal sealed class Replicator
     }
 
     /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has responded lately and has
-    /// nearly all entries, because the ones it lacks will use up the space that it reports.</summary>
+    /// nearly all entries, because the entries it lacks will use up the space that it reports.</summary>
     public bool HasCapacityOnMajority()
     {
         bool isAnyFull = !_state.Capacity.InLog;
@@ -132,8 +132,8 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Tells the followers that the last entry is committed. While later entries follow, their messages carry the commit index, or their own commit
-    /// is announced; so a busy leader sends nothing here.</summary>
+    /// <summary>Tells the followers that the last entry of the log is committed. A busy leader, which has uncommitted entries, sends nothing here: the
+    /// followers learn the commit index from the next AppendEntries or from a later announcement.</summary>
     public void AnnounceCommit()
     {
         if (_state.CommitIndex < _state.Log.Last.Index)
@@ -152,7 +152,7 @@ internal sealed class Replicator
     }
 
     /// <summary>Handles a response to AppendEntries.</summary>
-    /// <returns>False if no honest follower could have sent it.</returns>
+    /// <returns>False if no honest follower could have sent the response.</returns>
     public bool OnResponse(AppendEntriesResponse response)
     {
         Progress follower = this[response.From];
@@ -202,7 +202,7 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Called when the connection to a follower broke or is new: entries in flight are lost. A snapshot's sender continues by itself.</summary>
+    /// <summary>Called when the connection to a follower broke or is new: entries in flight are lost. A snapshot transfer resumes by itself.</summary>
     public void Reconnected(Progress follower)
     {
         if (follower.State != ProgressState.Snapshot)
@@ -222,11 +222,11 @@ internal sealed class Replicator
                 follower.BecomeProbe(follower.NextIndex);
                 break;
             case ProgressState.Replicate:
-                // After the last entry it acknowledged.
+                // Probe after the last entry that the follower acknowledged.
                 follower.BecomeProbe(follower.MatchIndex + 1);
                 break;
             case ProgressState.Snapshot:
-                // After the snapshot, or after the entry it reports as applied: a guess that its response confirms or corrects.
+                // Probe after the snapshot or the follower's applied index, whichever is later. The response confirms or corrects this guess.
                 ProbeNotAfter(follower, new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue));
                 break;
             default:
@@ -234,7 +234,7 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Called when entries requested from the log on disk have arrived, or are gone.</summary>
+    /// <summary>Called when entries requested from the log on disk have arrived, or turn out to be no longer on disk.</summary>
     public void LogFetched(LogFetchResponse fetched)
     {
         if (Find(fetched.Request.Follower) is not { } follower || !follower.Fetched.TryTake(fetched))
@@ -253,8 +253,8 @@ internal sealed class Replicator
         }
     }
 
-    // If a follower has applied what comes before its next entries, the logs match there. While its disk hangs this is the only sign: it cannot
-    // acknowledge the probe.
+    // If a follower has applied every entry before its NextIndex, the logs match up to there. While the follower's disk hangs, its applied index is the only
+    // evidence of a match, because the follower cannot acknowledge the probe.
     private void ResumeAfterApplied(Progress follower)
     {
         long applied = follower.AppliedIndex;
@@ -308,8 +308,8 @@ internal sealed class Replicator
         return Majority.Reached(_values.AsSpan(0, voters.Length));
     }
 
-    // The follower named its last entry that can match. The leader moves to its own last entry whose index and term do not exceed that one. Each round
-    // skips a whole term of one of the logs (thesis §3.5).
+    // The follower named its last entry that can match. The leader moves to its own last entry whose index and term do not exceed the hint's. Each round skips
+    // a whole term of one of the logs (thesis §3.5).
     private void BackUp(Progress follower, AppendEntriesResponse refusal)
         => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
 
@@ -319,7 +319,7 @@ internal sealed class Replicator
         EntryId? agreed = log.LastBoundary(highest.Index, highest.Term);
         if (agreed is null && follower.MatchIndex < Math.Min(highest.Index, log.Base.Index))
         {
-            // It is older than the entries in memory, so look for it in the log on disk.
+            // The matching entry is older than the entries in memory, so look for it in the log on disk.
             follower.BecomeProbeNotAfter(new EntryId(Math.Min(highest.Index, log.Base.Index - 1), highest.Term));
             return;
         }
@@ -327,15 +327,15 @@ internal sealed class Replicator
         follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
     }
 
-    // A request without entries, sent after everything else. A success acknowledges all of it, and a refusal leads back to what was lost. On a slow link, where
-    // everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
+    // The empty request follows all entries sent so far. A success acknowledges those entries, and a refusal makes the leader resend the lost ones. On a slow
+    // link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
     private void SendEmptyAppend(Progress follower)
     {
         _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));
         follower.EmptyAppendSent(_state.NowMs);
     }
 
-    // The log in memory, or the entries that were read from disk for this follower. Null if that must be read first.
+    // The log in memory, or the entries that were read from disk for this follower. Null if the entries must be read from disk first.
     private RaftLog? LogFor(Progress follower)
     {
         RaftLog log = _state.Log;

@@ -35,7 +35,7 @@ internal sealed class Campaign
         }
     }
 
-    /// <summary>Asks the silent voters again, so that one lost message does not cost a whole election (thesis §3.3: requests are retried).</summary>
+    /// <summary>Asks the voters that have not responded again, so that one lost message does not cost a whole election (thesis §3.3).</summary>
     public void RetryWhenDue()
     {
         if (_state.NowMs >= _nextRequestMs)

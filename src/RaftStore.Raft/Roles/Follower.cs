@@ -18,7 +18,7 @@ internal sealed class Follower(CoreState state) : Role(state)
     // The highest commit index that this leader has reported. It may be ahead of the entries that have arrived.
     private long _leaderCommit;
 
-    // The PrevLogIndex of a request that still needs a success response; -1 for none. One response covers all earlier requests, so a run of them costs
+    // The PrevLogIndex of a request that still needs a success response; -1 for none. One response covers all earlier requests, so a series of requests costs
     // one message.
     private long _ackPrevLogIndex = -1;
     private long _ackMatchIndex;
@@ -34,13 +34,13 @@ internal sealed class Follower(CoreState state) : Role(state)
     public override void Leave() => _reads.FailAll();
 
     /// <summary>Records that a message arrived from the leader of this term.</summary>
-    /// <returns>False if that would be a second leader in one term: drop the message.</returns>
+    /// <returns>False if the sender would be a second leader in this term. The caller must then drop the message.</returns>
     public bool HeardFrom(NodeId leader)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so one of the two is an impostor. If only the new one is a known member, follow it. That is too late if the impostor has
-            // sent entries: by index and term, they look like the member's.
+            // A term has one leader, so one of the two senders is an impostor. If only the new sender is a known member, follow the new sender. But do not
+            // switch if the impostor has already sent entries: by index and term, they look like the real leader's entries.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -86,7 +86,7 @@ internal sealed class Follower(CoreState state) : Role(state)
                 _reads.OnResponse(response);
                 break;
             case TimeoutNow when State.IsVoter && State.MayLead && !State.IsDiskStuck:
-                // The leader is waiting for this, so skip the pre-vote and the election timeout (thesis §3.10).
+                // The leader is waiting for this election, so skip the pre-vote and the election timeout (thesis §3.10).
                 return new Candidate(State, isTransfer: true);
         }
 
@@ -126,7 +126,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override void FinishReady()
     {
-        // The log already held everything and nothing new is to be written. The response waits for the request in progress, or is sent at once.
+        // Nothing new has to be written. Acknowledge now if the entries are durable; otherwise the response waits for the write in progress.
         if (_ackPrevLogIndex >= 0 && State.Durability.DurableIndex >= _ackMatchIndex)
         {
             State.Output.Send(Acknowledgement());
@@ -146,8 +146,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         EntryId prev = append.PrevLog;
 
-        // Entries before the base are applied here, so they are committed and the same in the leader's log. They match, even though the entry itself is
-        // gone (Figure 2, step 2, where a log begins at index 1).
+        // Entries before the base are applied here, so they are committed and the same in the leader's log. So a PrevLog before the base matches, even though
+        // that entry is no longer in memory (Figure 2, step 2, where a log begins at index 1).
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
@@ -201,8 +201,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         if (batch.FirstIndex <= log.Base.Index)
         {
-            // Entries up to the base are committed here. A batch that ends before the base is known, one that ends there must be the same, and one that goes
-            // past it is invalid.
+            // Entries up to the base are committed here. A batch that ends before the base is a duplicate. A batch that ends at the base must have the base's
+            // term. A batch that crosses the base is invalid.
             return batch.LastIndex < log.Base.Index || batch.Last == log.Base;
         }
 
@@ -241,8 +241,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private void OnHeartbeat(Heartbeat heartbeat)
     {
-        // A heartbeat verifies nothing. Its LeaderCommit is at most what this node acknowledged in this term, and those entries have stayed in the log
-        // since. So they are durable here, unless the disk has lost them.
+        // A heartbeat has no log consistency check. Its LeaderCommit is at most what this node acknowledged in this term, and those entries have stayed in the
+        // log since. So they are durable here, unless the disk has lost them.
         if (heartbeat.LeaderCommit > State.Durability.DurableIndex)
         {
             throw new LostEntriesException(heartbeat.From, State.Term, heartbeat.LeaderCommit, State.Durability.DurableIndex);
@@ -272,7 +272,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         SnapshotMetadata snapshot = chunk.Snapshot;
         if (State.CommitIndex >= snapshot.LastIncluded.Index)
         {
-            // All of it is already known here: there is nothing to install, and an older snapshot may not replace this state.
+            // This node has already committed everything in the snapshot. There is nothing to install, and an older snapshot must not replace the state.
             State.Output.Send(new InstallSnapshotResponse(State.Id, chunk.From, State.Term, snapshot.LastIncluded, snapshot.LengthBytes));
             return;
         }

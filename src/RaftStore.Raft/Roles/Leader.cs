@@ -30,7 +30,7 @@ internal sealed class Leader : Role
         _electedMs = state.NowMs;
         state.StepDownReason = StepDownReason.NewerTerm;
 
-        // The voters that elected it were in contact at the election.
+        // The voters that elected this leader count as in contact at the time of the election.
         _contactMs = follower => Math.Max(follower.LastContactMs, _electedMs);
         _nextHeartbeatMs = state.NowMs;
         _clusterTimeAtElectionMs = state.Log.LastClusterTimeMs;
@@ -56,7 +56,7 @@ internal sealed class Leader : Role
 
     public override NodeId LeaderId => State.Id;
 
-    /// <summary>A leader in contact with a quorum must not be disturbed either (thesis §4.2.3).</summary>
+    /// <summary>True while this leader is in contact with a quorum. Like its followers, it then ignores other nodes' campaigns (thesis §4.2.3).</summary>
     public override bool IsInContactWithLeader => HasQuorumContact();
 
     public override int ReadsWaiting => _rounds.ReadsWaiting;
@@ -76,7 +76,7 @@ internal sealed class Leader : Role
     // An entry of this term is committed, so the commit index now covers everything that earlier leaders acknowledged (thesis §6.4).
     private bool HasCommittedInTerm => State.CommitIndex >= _noOpIndex;
 
-    // Cluster time continues from the last batch in this leader's log. Without a leader it stands still.
+    // Cluster time continues from the last batch in this leader's log. Cluster time does not advance while there is no leader.
     private long ClusterTimeMs => Math.Max(State.Log.LastClusterTimeMs, _clusterTimeAtElectionMs + (State.NowMs - _electedMs));
 
     public override void Enter()
@@ -156,7 +156,7 @@ internal sealed class Leader : Role
                 _replicator.OnHeartbeatResponse(follower);
                 break;
             case InstallSnapshotResponse response when response.LastIncluded.Index <= State.Log.Last.Index:
-                // The snapshot's sender reports the delivery; here the leader only remembers which snapshot it was.
+                // The snapshot sender reports when the transfer ends. Here the leader only records the snapshot's last index.
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
                 break;
             case ReadIndexRequest request:
@@ -308,8 +308,8 @@ internal sealed class Leader : Role
         return members;
     }
 
-    // Figure 2, last rule for leaders: counting commits only entries of the current term; all earlier entries are then committed with them (thesis
-    // §3.6.2 and its Figure 3.7).
+    // Figure 2, last rule for leaders: only entries of the current term are committed by counting replicas; all earlier entries are then committed with them
+    // (thesis §3.6.2 and its Figure 3.7).
     private void AdvanceCommit()
     {
         long index = _replicator.DurableOnMajority();
@@ -338,8 +338,8 @@ internal sealed class Leader : Role
         return new Follower(State);
     }
 
-    // A leader without a vote has one thing left to commit, and does not count itself for that: the change that removes it (thesis §4.2.2) or, if it is a
-    // learner, the first entry of its term. Then it steps down. The voter with the longest log takes over without waiting for a timeout.
+    // A leader that is not a voter steps down once it has committed its own removal (thesis §4.2.2) or, if it is a learner, the first entry of its term. The
+    // leader does not count itself in the quorum for that commit. The voter with the longest log takes over without waiting for a timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

@@ -72,12 +72,12 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Starts a transfer if this leader lacks capacity and a voter has some. Otherwise the leader stays, because reads and deletes need one.</summary>
+    /// <summary>Starts a transfer if this leader lacks capacity and a voter has some. Otherwise it keeps leading: reads and deletes need a leader.</summary>
     public void TransferIfShortOfCapacity()
     {
         if (state.Capacity.IsEnough || _nextSearchMs == long.MaxValue)
         {
-            // Members that hold the same data run short at the same time. Two heartbeats later each has reported its capacity.
+            // Members with the same data run out of capacity together. Wait two heartbeat intervals, so that each has reported its capacity.
             _nextSearchMs = state.Capacity.IsEnough ? long.MaxValue : state.NowMs + (2L * state.Options.HeartbeatIntervalMs);
         }
         else if (state.NowMs >= _nextSearchMs && Best() is { Capacity.IsEnough: true, MayLead: true } successor)
@@ -98,7 +98,7 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    // The best voter that responds. Among equals the one with the longest log, then the lowest id.
+    // Picks the responding voter with the best rank (may lead, has capacity). Ties go to the longest log, then to the lowest id.
     private Progress? Best()
     {
         Progress? best = null;

@@ -73,7 +73,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>True if that learner could become a voter without a gap.</summary>
+    /// <summary>True if the learner responds and has caught up, so that promoting it would not delay commits.</summary>
     public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && IsResponsive(follower.Id);
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(AddLearner add)
@@ -150,7 +150,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
             return (MembershipStatus.NoVoterLeft, null, remove.Id);
         }
 
-        // Only one of two voters would remain, and if that one failed, the cluster would stop. That needs Force.
+        // The removal needs Force if only one voter would remain (its failure would stop the cluster), or if too few remaining voters respond.
         bool isRisky = voters.Length == 1 || !CanCommit(voters);
         return isRisky && !remove.Force ? (MembershipStatus.WouldLoseQuorum, null, remove.Id) : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
     }

@@ -4,8 +4,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>One role of Figure 3.3. An instance lives as long as the node plays that role in one term, and holds the state that only this role needs.
-/// Each input returns the role that continues: this one, or the next.</summary>
+/// <summary>One role of Figure 3.3. An instance lives as long as the node plays that role in one term, and holds the state that only this role needs. Each
+/// input method returns the node's role from then on: the same instance or a new role.</summary>
 /// <remarks>Terms are handled before a role sees a message, so every message here is of the current term.</remarks>
 internal abstract class Role(CoreState state)
 {
@@ -48,7 +48,7 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>Called after the request for the disk is built. Adds the work that depends on whether there is one.</summary>
+    /// <summary>Called after the persist request is built. Adds the work that depends on whether anything is being written to disk.</summary>
     public virtual void FinishReady()
     {
     }
@@ -79,7 +79,7 @@ internal abstract class Role(CoreState state)
     {
         if (State.IsDiskStuck || !State.MayCampaign)
         {
-            // Its vote would never become durable, or would not count, so a new term would be useless.
+            // The node may not campaign, or its disk is stuck and could not persist its vote. A new term would be useless.
             State.Election.Reset();
             return this;
         }

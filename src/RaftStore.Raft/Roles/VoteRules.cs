@@ -18,7 +18,7 @@ internal static class VoteRules
     }
 
     /// <summary>Responds to a RequestVote of the current term (Figure 2, RequestVote, receiver).</summary>
-    /// <returns>True if it granted the vote.</returns>
+    /// <returns>True if the vote was granted.</returns>
     public static bool Respond(VoteRequest request, CoreState state)
     {
         NodeId votedFor = state.HardState.VotedFor;

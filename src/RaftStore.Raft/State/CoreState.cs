@@ -56,11 +56,11 @@ internal sealed class CoreState
     /// transfers leadership as soon as it can.</summary>
     public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
 
-    // This node is a voter in the last committed configuration, and the one that removes it is not committed (thesis §4.2.2 and its Figure 4.6).
+    // This node is a voter in the last committed configuration, and the configuration that removes it is not committed (thesis §4.2.2 and its Figure 4.6).
     private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
 
-    // This is a learner, and its log may be newer than the voters' logs. If a voter already has the learner's promotion in its log, uncommitted, it needs the
-    // learner's vote, but the learner votes for no older log. If the voters could elect one of themselves, they would have done so by now.
+    // A learner campaigns as a last resort, because its log may be newer than the voters' logs. A voter whose log has the learner's uncommitted promotion needs
+    // the learner's vote, but the learner does not vote for an older log. After so long without a leader, the voters evidently cannot elect one.
     private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id);
 
     public HardState HardState { get; private set; }
@@ -84,7 +84,7 @@ internal sealed class CoreState
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
     public long NowMs { get; set; }
 
-    /// <summary>When this node last heard its leader, or last led with a quorum, in monotonic milliseconds. Until either happens, its start time.</summary>
+    /// <summary>When this node last heard its leader, or last led with a quorum, in monotonic milliseconds. Initially the node's start time.</summary>
     public long LeaderSeenMs { get; set; }
 
     /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
@@ -129,7 +129,7 @@ internal sealed class CoreState
         }
     }
 
-    /// <summary>Appends a batch to the log; the next request writes it.</summary>
+    /// <summary>Appends a batch to the log; the next persist request writes the batch to disk.</summary>
     public void Append(EntryBatch batch)
     {
         Invariant.Check(batch.Term <= Term, $"a batch of term {batch.Term} cannot be appended in term {Term}");
@@ -139,7 +139,7 @@ internal sealed class CoreState
     }
 
     /// <summary>Removes the entries from <paramref name="index"/> onwards, because they conflict with the leader's.</summary>
-    /// <exception cref="RaftInvariantException">One of them is committed.</exception>
+    /// <exception cref="RaftInvariantException">One of the entries is committed.</exception>
     public void TruncateFrom(long index)
     {
         Invariant.Check(index > CommitIndex, $"entries from {index} onwards cannot be removed: {CommitIndex} is committed");
@@ -168,12 +168,12 @@ internal sealed class CoreState
     /// <summary>True if the entry that removed that member is committed. A majority has that entry, so the member can win no further election.</summary>
     public bool IsRemoved(NodeId id) => ConfigurationAt(CommitIndex).WasRemoved(id);
 
-    /// <summary>The configuration after that entry, which must not be below the applied one.</summary>
+    /// <summary>The configuration that is active after the given index. The index must not be below the applied index.</summary>
     public Configuration ConfigurationAt(long index) => _configurations.At(index);
 
     /// <summary>The batch after that entry, if it may be applied. Otherwise null.</summary>
-    /// <remarks>Committed is enough: a majority has the entry on disk, so it can never be truncated, even if this node's own disk loses it in a crash. But the
-    /// node still acknowledges only entries that its own disk has.</remarks>
+    /// <remarks>A committed entry need not be durable here: a majority has it on disk, so it can never be truncated, even if this node's own disk loses it in a
+    /// crash. But the node still acknowledges only entries that its own disk has.</remarks>
     public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !IsApplyPaused ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
     /// <summary>Records that the disk has finished that request and all before it.</summary>
@@ -234,7 +234,7 @@ internal sealed class CoreState
         return !keepsSuffix;
     }
 
-    // A durable snapshot has everything up to that entry, so the log on disk can do without it.
+    // A durable snapshot contains everything up to the given index, so those entries count as durable even if the log on disk lacks them.
     private void Cover(long index)
     {
         Durability.Covered(index);

@@ -1,6 +1,6 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Decides when a node without a leader campaigns. Every timeout is drawn again, so that split votes do not repeat (thesis §3.4).</summary>
+/// <summary>Decides when a node without a leader campaigns. Each timeout is chosen at random, so that split votes do not repeat (thesis §3.4).</summary>
 internal sealed class ElectionTimer(RaftOptions options, CoreState state)
 {
     /// <summary>How many times in a row a node without capacity lets the others campaign first. If no node has capacity, one must still lead.</summary>
@@ -21,7 +21,7 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     }
 
     /// <summary>Waits for one more timeout, so that another node may campaign first.</summary>
-    /// <returns>False after <see cref="MaxYields"/> times in a row.</returns>
+    /// <returns>False if the node has already waited <see cref="MaxYields"/> times in a row.</returns>
     public bool TryYield()
     {
         if (_yields == MaxYields)

@@ -13,7 +13,7 @@ public sealed class RaftInitialState
     /// <summary>Term and vote.</summary>
     public HardState HardState { get; init; }
 
-    /// <summary>The entry before the first of <see cref="Batches"/>, which is applied: the snapshot's last entry, or a later one.</summary>
+    /// <summary>The entry just before <see cref="Batches"/>. This entry is already applied: it is the snapshot's last entry, or a later entry.</summary>
     public EntryId Base { get; init; }
 
     /// <summary>Cluster time at <see cref="Base"/>, in milliseconds.</summary>

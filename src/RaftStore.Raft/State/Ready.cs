@@ -47,8 +47,8 @@ public sealed class Ready
     /// <summary>Send these now, before anything in <see cref="Persist"/> is durable.</summary>
     public List<Message> Messages { get; } = [];
 
-    /// <summary>Send these only once the request they name is durable: <see cref="Persist"/>, or an earlier one whose term and vote are not on disk
-    /// yet. <see cref="HeldMessages"/> keeps them until then.</summary>
+    /// <summary>Send each message only once its persist request is durable. That request is <see cref="Persist"/>, or an earlier request whose term and vote
+    /// are not on disk yet. <see cref="HeldMessages"/> keeps the messages until then.</summary>
     public List<HeldMessage> MessagesAfterPersist { get; } = [];
 
     /// <summary>Reads that may be served once their index is applied.</summary>

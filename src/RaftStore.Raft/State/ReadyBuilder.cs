@@ -15,7 +15,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     // The last index that the log on disk will have once every request so far is done.
     private long _requestedIndex = lastIndex;
 
-    // Two instances alternate, so that inputs can arrive while the caller is still working on the last one.
+    // Two instances alternate, so that inputs can arrive while the caller is still working on the previous Ready.
     private Ready _taken = new();
 
     /// <summary>The work gathered so far.</summary>

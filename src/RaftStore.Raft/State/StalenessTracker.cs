@@ -1,12 +1,12 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Bounds how old this node's applied state is. A heartbeat returns a timestamp of this node's own clock. What the leader had committed when
-/// it sent the heartbeat is at least as new as that timestamp, minus the age of the leader's last contact with a quorum. Clocks of two machines are
-/// never compared.</summary>
+/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. What the leader had committed when it
+/// sent the heartbeat is at least as new as that timestamp, minus the age of the leader's last contact with a quorum. Clocks of two machines are never
+/// compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
-    // The bound that this node is waiting to apply, and the newest one after it. If we kept only the newest, every heartbeat would raise the index, and a
-    // node that applies slowly would never reach it.
+    // The staleness bound whose commit index this node must apply next, and the newest bound. If we kept only the newest, every heartbeat would raise the
+    // index, and a node that applies slowly would never reach it.
     private Bound? _next;
     private Bound? _newest;
 
@@ -25,7 +25,7 @@ internal sealed class StalenessTracker(long startMs)
         var bound = new Bound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
-            // Newer, and already applied.
+            // No bound is pending, or the new bound needs no higher commit index than the pending one. So the new bound replaces it.
             (_next, _newest) = (bound, null);
         }
         else

@@ -15,7 +15,7 @@ public enum ExchangeKind
     /// <summary>Lists the keys of the lease, or reads the key of the session. The read is linearizable.</summary>
     Read,
 
-    /// <summary>Revokes the lease, or gives the lock back.</summary>
+    /// <summary>Revokes the lease, or releases the lock.</summary>
     Release,
 }
 
@@ -25,7 +25,7 @@ public enum ExchangeOutcome
     /// <summary>The request was carried out.</summary>
     Done,
 
-    /// <summary>It was refused because the lease, the session or the hold on the lock has ended.</summary>
+    /// <summary>The request was refused because the lease, the session or the hold on the lock has ended.</summary>
     Gone,
 
     /// <summary>The request was refused for another reason, and changed nothing.</summary>
@@ -46,7 +46,7 @@ public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string
     /// <summary>The lease that a grant returned. Sessions and locks have one too.</summary>
     public long Lease { get; init; }
 
-    /// <summary>The revision that a write made. For the grant of a lock, that is the token.</summary>
+    /// <summary>The revision that a write made. For the grant of a lock, the revision is the fencing token.</summary>
     public long Revision { get; init; }
 
     /// <summary>How many keys of a lease a read found.</summary>
@@ -58,7 +58,7 @@ public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string
     /// <summary>The version of the session's key: how often it has been written.</summary>
     public long Version { get; init; }
 
-    /// <summary>The fenced write that this one replaced; null if there was none.</summary>
+    /// <summary>The fenced write that this write replaced; null if there was none.</summary>
     public (long Token, long Revision)? Replaced { get; init; }
 
     /// <summary>Whether the request was carried out for certain.</summary>

@@ -2,8 +2,8 @@ using static System.FormattableString;
 
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>A lease never ends early, its keys vanish together, and neither it nor they come back. It may end late, because time stands still without a
-/// leader.</summary>
+/// <summary>Checks that a lease never expires early, that its keys are deleted together, and that neither the lease nor its keys reappear. A lease may expire
+/// late, because cluster time does not advance without a leader.</summary>
 public static class LeaseModel
 {
     /// <summary>How many keys a client attaches to a lease, all in one transaction.</summary>

@@ -2,11 +2,11 @@ using static System.FormattableString;
 
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>A session's write is applied exactly once, and every repetition gets the same response.</summary>
+/// <summary>Checks that a session's write is applied exactly once, and that every retry gets the same response.</summary>
 /// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. So write N must make version N.</remarks>
 public static class SessionModel
 {
-    /// <summary>With write N, a client lets the cluster forget the results up to N minus this.</summary>
+    /// <summary>How many results a session keeps: with write N, the client lets the cluster discard the results up to N - ResultsKept.</summary>
     public const int ResultsKept = 2;
 
     /// <summary>The first broken rule; null if there is none.</summary>

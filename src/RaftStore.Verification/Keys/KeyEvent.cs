@@ -17,10 +17,10 @@ internal enum Requirement
     /// <summary>The key holds the observed value.</summary>
     Value,
 
-    /// <summary>The observed revision was the last to write the key.</summary>
+    /// <summary>The key was last written at the observed revision.</summary>
     Revision,
 
-    /// <summary>That revision was not the last to write the key.</summary>
+    /// <summary>The key was not last written at the revision in the condition.</summary>
     NotRevision,
 }
 
@@ -59,7 +59,7 @@ internal sealed record KeyEvent
     /// <summary>The revision that the effect created; for an event without effect, the store's revision at that time; -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
-    /// <summary>The highest revision in any response that arrived before this was sent.</summary>
+    /// <summary>The highest revision in any response that arrived before this operation was sent.</summary>
     public Floor Floor { get; init; } = Floor.None;
 
     public required long From { get; init; }

@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Keys;
 /// <summary>Converts operations into what they prove about one key.</summary>
 internal static class KeyEvents
 {
-    /// <summary>An operation on one key; null if it proves nothing.</summary>
+    /// <summary>Converts a single-key operation into an event; null if the operation proves nothing.</summary>
     /// <param name="contradiction">How the response contradicts itself, if it does.</param>
     public static KeyEvent? Of(Operation operation, Floor floor, out string? contradiction)
     {
@@ -52,7 +52,7 @@ internal static class KeyEvents
             return Read(blank with { To = operation.CompletedAt, Revision = operation.Revision }, operation, item?.Value, item?.ModRevision ?? 0);
         }
 
-        // The response does not say which of its keys a deletion found, unless it found none.
+        // The response to a range deletion shows only whether any key was deleted, not which keys.
         return isUnknown ? blank with { Effect = Effect.Delete, IsCertain = false }
             : operation.Changed ? blank with { Effect = Effect.Delete, To = operation.CompletedAt, Revision = operation.Revision }
             : blank with { Requirement = Requirement.Absent, To = operation.CompletedAt, Revision = operation.Revision };

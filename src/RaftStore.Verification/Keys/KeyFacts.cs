@@ -4,8 +4,8 @@ using static RaftStore.Verification.Operations.OperationFormatter;
 namespace RaftStore.Verification.Keys;
 
 /// <summary>What is known about one key before any search: who wrote which value, at which revision, and who saw it.</summary>
-/// <remarks>Values are unique, so an observed value identifies its write and has only one revision. This alone finds dirty reads, writes that took effect
-/// twice, and reads of values that were not sent yet.</remarks>
+/// <remarks>Values are unique, so an observed value identifies its write and has only one revision. These facts alone reveal dirty reads, writes that took
+/// effect twice, and reads of values that were not sent yet.</remarks>
 internal sealed class KeyFacts
 {
     private readonly Dictionary<string, KeyEvent> _writers = new(StringComparer.Ordinal);
@@ -115,7 +115,7 @@ internal sealed class KeyFacts
     /// <summary>Whether any client saw the value.</summary>
     public bool HasSeen(string value) => _firstSeen.ContainsKey(value);
 
-    /// <summary>When the value was first seen; the end of time if never.</summary>
+    /// <summary>When the value was first seen; <c>long.MaxValue</c> if no client saw it.</summary>
     public long SeenAt(string value) => _firstSeen.TryGetValue(value, out Operation? first) ? first.CompletedAt : long.MaxValue;
 
     /// <summary>The value that a revision wrote to this key; null if unknown.</summary>
@@ -140,7 +140,7 @@ internal sealed class KeyFacts
         .Where(write => write.Revision >= 0)
         .OrderBy(write => write.Revision)];
 
-    /// <summary>The last write of known revision up to the given one; null if there is none.</summary>
+    /// <summary>The last write of known revision at or before the given revision; null if there is none.</summary>
     public KnownWrite? NewestUpTo(long revision)
     {
         KnownWrite[] known = Known;
@@ -162,7 +162,7 @@ internal sealed class KeyFacts
         entry.Effect == Effect.None
             || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == Effect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
 
-    /// <summary>Whether a write of a value that nobody saw may be the only explanation.</summary>
+    /// <summary>Whether explaining the event may require a write whose value no client saw.</summary>
     private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is Requirement.Present or Requirement.NotRevision
         || (entry.Requirement == Requirement.Revision && ValueOf(entry.SeenRevision) is null);
 

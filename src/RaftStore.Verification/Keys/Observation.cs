@@ -3,20 +3,20 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Verification.Keys;
 
 /// <summary>An observation of a value.</summary>
-/// <param name="By">The event that observed it.</param>
+/// <param name="By">The event that observed the value.</param>
 /// <param name="Value">The observed value.</param>
 /// <param name="ModRevision">The revision that wrote it, according to the response; -1 if the response does not say.</param>
 internal readonly record struct Observation(Operation By, string Value, long ModRevision);
 
-/// <summary>A write of known revision, from its own response or from a reader's.</summary>
+/// <summary>A write whose revision is known, either from the write's own response or from the response to a read.</summary>
 /// <param name="Revision">The revision.</param>
 /// <param name="Value">The key's value from then on; null after a deletion.</param>
 /// <param name="Event">The write.</param>
 internal readonly record struct KnownWrite(long Revision, string? Value, KeyEvent Event);
 
-/// <summary>A revision that some client had seen: any request sent later must come after it.</summary>
+/// <summary>A revision that some client had seen: any request sent later must be at this revision or a later one.</summary>
 /// <param name="Revision">The revision; -1 for none.</param>
-/// <param name="By">The event whose response contained it.</param>
+/// <param name="By">The event whose response contained the revision.</param>
 internal readonly record struct Floor(long Revision, Operation? By)
 {
     public static readonly Floor None = new(-1, null);

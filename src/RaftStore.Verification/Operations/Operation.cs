@@ -22,13 +22,13 @@ public enum OperationKind
 /// <summary>What the client knows about the outcome.</summary>
 public enum OperationOutcome
 {
-    /// <summary>It was answered. That includes a write whose condition failed: the response says what it saw.</summary>
+    /// <summary>The operation got a response. This includes a write whose condition failed, since the response shows the key's state.</summary>
     Ok,
 
     /// <summary>The operation certainly changed nothing, and its response proves nothing.</summary>
     NotApplied,
 
-    /// <summary>It may have taken effect, may do so at any later time, or may never do so. Requests still in progress at the end count as unknown.</summary>
+    /// <summary>The operation may have taken effect, or may do so later or never. Requests still in progress at the end count as unknown.</summary>
     Unknown,
 }
 

@@ -28,7 +28,7 @@ internal static class OperationFormatter
     }
 
     /// <summary>A sentence: who did what, when, and with what result.</summary>
-    /// <param name="unitsPerSecond">Units of the clock per second; 0 if they are not a time.</param>
+    /// <param name="unitsPerSecond">Units of the clock per second; 0 if the clock does not measure time.</param>
     /// <param name="key">The key to describe: for a range, what it showed of that key. Null for none.</param>
     public static string Describe(Operation operation, long unitsPerSecond, string? key = null)
     {
@@ -60,7 +60,7 @@ internal static class OperationFormatter
         };
     }
 
-    /// <summary>The result.</summary>
+    /// <summary>Describes the operation's result.</summary>
     /// <param name="key">The key to describe, see <see cref="Describe"/>.</param>
     public static string Result(Operation operation, string? key = null)
     {

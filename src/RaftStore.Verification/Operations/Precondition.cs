@@ -28,7 +28,7 @@ public readonly record struct Precondition
     /// <summary>The key exists.</summary>
     public static Precondition IfExists => new(Kinds.Exists);
 
-    /// <summary>The requested revision; 0 for "absent", otherwise meaningless.</summary>
+    /// <summary>The revision that the condition requires; 0 if the key must be absent. Has no meaning for other conditions.</summary>
     public long Revision { get; }
 
     /// <summary>True if there is no condition.</summary>

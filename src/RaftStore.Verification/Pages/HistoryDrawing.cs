@@ -10,7 +10,7 @@ internal sealed class HistoryDrawing
     /// <summary>Maximum number of other operations: enough to show what was happening, few enough to stay readable.</summary>
     private const int MaxOthers = 160;
 
-    /// <summary>The drawing cuts longer pieces; the sentences cover all of it.</summary>
+    /// <summary>Maximum number of a violation's operations in the drawing. Further operations are left out of the drawing.</summary>
     private const int MaxPiece = 240;
 
     private const double Left = 92;
@@ -175,7 +175,7 @@ internal sealed class HistoryDrawing
         _ => throw new ArgumentOutOfRangeException(nameof(operation), operation.Kind, null),
     };
 
-    /// <summary>An operation in the drawing. The number is its position in the piece; 0 if it is not part of it.</summary>
+    /// <summary>An operation in the drawing. The number is its position among the violation's operations; 0 for any other operation.</summary>
     private sealed class Bar(Operation operation, int number, double x, double right)
     {
         public Operation Operation { get; } = operation;

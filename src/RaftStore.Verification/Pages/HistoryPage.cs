@@ -12,7 +12,7 @@ public static class HistoryPage
 
     /// <summary>Returns a section for each violation: the drawing, the operations in sentences, and why no order explains them. Use it in a page with
     /// <see cref="PageStyle"/>.</summary>
-    /// <param name="unitsPerSecond">Units of the history's clock per second; 0 if they are not a time.</param>
+    /// <param name="unitsPerSecond">Units of the history's clock per second; 0 if the clock does not measure time.</param>
     public static string Sections(CheckResult result, IReadOnlyList<Operation> history, long unitsPerSecond)
     {
         ArgumentNullException.ThrowIfNull(result);
@@ -45,7 +45,7 @@ public static class HistoryPage
 
     /// <summary>Returns a whole page.</summary>
     /// <param name="title">A few words that say what was checked.</param>
-    /// <param name="unitsPerSecond">Units of the history's clock per second; 0 if they are not a time.</param>
+    /// <param name="unitsPerSecond">Units of the history's clock per second; 0 if the clock does not measure time.</param>
     public static string Write(string title, CheckResult result, IReadOnlyList<Operation> history, long unitsPerSecond)
     {
         ArgumentNullException.ThrowIfNull(result);

@@ -36,7 +36,7 @@ internal sealed class TimeAxis
     /// <summary>Whether part of the span is visible.</summary>
     public bool Shows(long from, long to) => _periods.Exists(stretch => from <= stretch.To && to >= stretch.From);
 
-    /// <summary>The position of a time; a time that was cut out is at the cut.</summary>
+    /// <summary>The x coordinate of a time. A time that was cut out of the axis maps to the position of the cut.</summary>
     public double X(long time)
     {
         foreach ((long from, long to, double x, double width) in _periods)
@@ -50,7 +50,7 @@ internal sealed class TimeAxis
         return Right;
     }
 
-    /// <summary>Merges periods that are closer together than the longest of them lasts, and adds some space around each.</summary>
+    /// <summary>Merges periods whose gap is shorter than the longest period, and adds some space around each.</summary>
     private static List<(long From, long To)> Merge(List<(long From, long To)> spans)
     {
         long longest = Math.Max(1, spans.Max(span => span.To - span.From));

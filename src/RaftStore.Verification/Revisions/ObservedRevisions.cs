@@ -4,8 +4,8 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Verification.Revisions;
 
 /// <summary>Tracks when each revision was first seen by any client, over all keys, and checks the requests that were sent later.</summary>
-/// <remarks>The store has a single revision that only grows. A request sent after a response must come after it: a read is at that revision or a later one, and
-/// a write creates a later one.</remarks>
+/// <remarks>The store has a single revision that only grows. A request sent after a response must be ordered after that response: a read returns the response's
+/// revision or a higher one, and a write creates a higher revision.</remarks>
 internal sealed class ObservedRevisions
 {
     private readonly Operation[] _answered;
@@ -29,7 +29,7 @@ internal sealed class ObservedRevisions
     /// <summary>The highest revision in any response before a given time.</summary>
     public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _answered[index]) : Floor.None;
 
-    /// <summary>Finds responses that are older than one given before their request, and impossible revisions.</summary>
+    /// <summary>Finds impossible revisions, and responses with a lower revision than a response that arrived before their request was sent.</summary>
     public IEnumerable<Contradiction> Check(IEnumerable<Operation> history)
     {
         foreach (Operation operation in history.Where(operation => operation.Outcome == OperationOutcome.Ok))

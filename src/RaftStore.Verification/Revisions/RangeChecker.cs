@@ -35,7 +35,7 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>Records for every key which of its values ranges showed.</summary>
+    /// <summary>Records, for every key, the values that range reads returned.</summary>
     /// <returns>Keys that a range showed although nobody ever wrote them.</returns>
     public IEnumerable<(string Key, Contradiction Contradiction)> AddObservations()
     {

@@ -38,8 +38,8 @@ internal sealed class EventOrder
     /// <summary>The unplaced operation that starts first; -1 if all are placed.</summary>
     public int First => _next[2 * _count] is int node && node < _count ? node : -1;
 
-    /// <summary>The next candidate after a given one.</summary>
-    /// <returns>-1 if an end comes first.</returns>
+    /// <summary>The next operation that may be placed, after the given candidate.</summary>
+    /// <returns>-1 if an unplaced operation ends before the next one starts.</returns>
     public int After(int operation)
     {
         int node = _next[operation];

@@ -12,12 +12,10 @@ internal enum SearchEnd
 
 /// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. It uses Wing and Gong's algorithm with
 /// Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
-/// <remarks>
-/// These rules keep the search short, too. A read that is satisfied is placed at once and never reconsidered: it changes nothing, and could move to the front
-/// of any order that continues from here. A value is not overwritten while some read still has to see it, because it does not come back. Writes of known
-/// revision have a fixed order, and a response at a revision belongs between two of them. Optional writes are tried only directly before an operation that does
-/// not fit without them (see <see cref="SearchProblem"/>).
-/// </remarks>
+/// <remarks> Four more rules keep the search short. A read that is satisfied is placed at once and never reconsidered: it changes nothing, and could move to
+/// the front of any order that continues from here. A value is not overwritten while some read still has to see it, because no value is written twice. Writes
+/// of known revision have a fixed order, and a response at a revision belongs between two such writes. Optional writes are tried only directly before an
+/// operation that does not fit without them (see <see cref="SearchProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
     /// <summary>The optional writes that may be placed, in this order, before an operation that does not fit alone. Two at most, because one deletion and
@@ -48,7 +46,7 @@ internal sealed class LinearizationSearch
     private int _knownNext;
     private int _last = -1;
 
-    /// <summary>The unplaced operation that ends first, while the next one is chosen; -1 if it was not needed yet.</summary>
+    /// <summary>Caches the unplaced operation that ends first, while the next operation is being chosen; -1 if not computed yet.</summary>
     private int _firstEnd = -1;
 
     public LinearizationSearch(SearchProblem problem, SearchLimits limits)
@@ -143,11 +141,11 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>Whether it is certainly safe to place a read here. If it leaves the position's state unchanged, it is safe: in any order that continues from
-    /// here, the operations before it meet the same state without it. Otherwise it still changes nothing for the key, but a response at revision S forces every
-    /// later write to have a higher revision. If the read fits here, it cannot fit after any later write of known revision; if it saw a value, it cannot fit
-    /// after any later write at all. The remaining case is a key that existed and then did not (or the reverse) between here and the read's other place. That
-    /// requires a put of unknown revision, or, for <see cref="Requirement.NotRevision"/>, any write of unknown revision.</summary>
+    /// <summary>Whether it is certainly safe to place a read here. A read that leaves the search state unchanged is safe: placing it earlier changes nothing
+    /// for the operations that it overtakes. Any other read still leaves the key unchanged, but a response at revision S forces every later write to have a
+    /// higher revision. If the read fits here, it cannot fit after any later write of known revision; if it saw a value, it cannot fit after any later write at
+    /// all. The remaining case is a key that existed and then did not (or the reverse) between here and the read's other place. That case requires a put of
+    /// unknown revision, or, for <see cref="Requirement.NotRevision"/>, any write of unknown revision.</summary>
     private bool MayBeForced(in Placed placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is Requirement.Value
             || (placed.Requirement is Requirement.Absent or Requirement.Present && !_problem.HasPutOfUnknownRevision);
@@ -180,7 +178,7 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>Whether its observation of the key is true here.</summary>
+    /// <summary>Whether the given state satisfies the operation's requirement on the key.</summary>
     private bool Fits(int operation, in SearchState state)
     {
         ref readonly Placed placed = ref _operations[operation];
@@ -285,7 +283,7 @@ internal sealed class LinearizationSearch
             use = use.Plus(kind);
         }
 
-        // It must have been sent before any unplaced operation had to end.
+        // The optional write must have been sent before any unplaced operation had to end.
         if (write is null)
         {
             return false;
@@ -349,7 +347,7 @@ internal sealed class LinearizationSearch
 
     private void NoteDeadEnd()
     {
-        // This is only for pieces short enough to read; in a long history it would cost more than the search.
+        // Dead ends are recorded only for histories short enough to read. In a long history, recording would cost more than the search.
         if (_operations.Length > DeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
         {
             return;
@@ -384,7 +382,7 @@ internal sealed class LinearizationSearch
 /// <param name="Awaited">The operations that can only come later and still have to see the key's current value.</param>
 internal sealed record DeadEnd(int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
 {
-    /// <summary>Longer orders are not described.</summary>
+    /// <summary>The order at a dead end is described only for histories with at most this many operations.</summary>
     public const int MaxOrder = 64;
 
     /// <summary>No dead end is recorded for more operations than this.</summary>

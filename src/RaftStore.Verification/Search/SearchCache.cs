@@ -11,7 +11,7 @@ internal sealed class SearchCache(long maxBytes)
     private const int HeaderWords = 6;
     private const int BlockWords = 1 << 16;
 
-    /// <summary>The first block is small, and each is twice as large as the previous one, up to a maximum: most keys have few positions.</summary>
+    /// <summary>The size of the first block, which is small because most keys have few positions. Each further block doubles, up to a maximum.</summary>
     private const int FirstBlockWords = 1 << 10;
 
     private readonly List<ulong[]> _blocks = [];

@@ -6,7 +6,7 @@ namespace RaftStore.Verification.Search;
 /// <param name="Event">Its observation and its effect.</param>
 /// <param name="From">The earliest time of its effect: when it was sent, or when the write that it saw was sent.</param>
 /// <param name="To">The latest time of its effect: its response, or the first response that shows its effect.</param>
-/// <param name="Requirement">What it requires of the state before it.</param>
+/// <param name="Requirement">What the operation requires of the key's state before it takes effect.</param>
 /// <param name="RequiredValue">For <see cref="Requirement.Value"/> and <see cref="Requirement.NotRevision"/>: the number of the value, from 1.</param>
 /// <param name="Writes">The number of the value it writes; 0 for a deletion and for an operation without effect.</param>
 /// <param name="Revision">The revision it created, or, if it has no effect, the revision of its response; -1 if unknown.</param>
@@ -24,25 +24,20 @@ internal enum OptionalKind
     PutIfExists,
 }
 
-/// <summary>The search problem for one key: is there an order, and which? Immutable once built.</summary>
+/// <summary>The search problem for one key: the operations for which the search must find an order. Immutable once built.</summary>
 /// <remarks>
-/// <para>
-/// <b>What is left out, and why that is safe.</b> A write with an unknown outcome whose value some client saw did happen. It becomes an ordinary operation that
-/// ends when its value was first seen. A write that nobody saw is optional. Take any order that explains all responses and in which an optional write u takes
-/// effect. If the operation directly after u does not depend on the state, it overwrites u's effect unseen (only unconditional writes are
-/// like that, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation depends
-/// on u's effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision:
-/// <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation
-/// ends after it was sent. In the same way a deletion is needed only before an operation that found the key absent (or no longer at some revision), or before
-/// an optional put that is conditional on absence and itself needed.
-/// </para>
-/// <para>
-/// <b>Optional writes of one kind are interchangeable</b>: a deletion leaves nothing and an unseen put leaves some unseen value, so they differ only in the
-/// time from which they are possible. If an order uses a later one before an earlier one of its kind, or instead of it, the two can be swapped. So each kind is
-/// a queue that is used from its front, and a position of the search only counts how many were used. A write conditional on a revision can take effect only
-/// while the key is at that revision, which happens once, so it needs no count.
-/// </para>
-/// </remarks>
+/// <para> <b>What is left out, and why that is safe.</b> A write with an unknown outcome whose value some client saw did happen. It becomes an ordinary
+/// operation that ends when its value was first seen. A write that nobody saw is optional. Take any order that explains all responses and in which an optional
+/// write u takes effect. If the operation directly after u does not depend on the state, it overwrites u's effect unseen (only unconditional writes are like
+/// that, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation depends on u's
+/// effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision: <see cref="Requirement.Present"/>,
+/// <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation ends after it was sent. In the same
+/// way a deletion is needed only before an operation that found the key absent (or no longer at some revision), or before an optional put that is conditional
+/// on absence and itself needed. </para>
+/// <para> <b>Optional writes of one kind are interchangeable</b>: a deletion leaves nothing and an unseen put leaves some unseen value, so they differ only in
+/// the time from which they are possible. If an order uses a later write before or instead of an earlier write of the same kind, the two can be swapped. So
+/// each kind is a queue that is used from its front, and a position of the search only counts how many were used. A write conditional on a revision can take
+/// effect only while the key is at that revision, which happens once, so it needs no count. </para> </remarks>
 internal sealed class SearchProblem
 {
     private readonly long[] _revisionOfValue;
@@ -139,7 +134,7 @@ internal sealed class SearchProblem
         long from = entry.From;
         if (entry.IsPast)
         {
-            // It reads the past, perhaps from long before it was sent, but after the last write that it covers.
+            // A read of a past revision may be placed long before it was sent, but not before the last write up to that revision.
             from = facts.NewestUpTo(entry.Revision)?.Event.From ?? long.MinValue;
         }
 
@@ -151,7 +146,7 @@ internal sealed class SearchProblem
         return new Placed(entry, from, entry.To, need, number, entry.Written is null ? 0 : numbers[entry.Written], revision);
     }
 
-    /// <summary>A write took effect before the first response that depends on it. This gives an end to writes that had none.</summary>
+    /// <summary>A write took effect before the first response that depends on it. That response gives an end time to a write that had none.</summary>
     private static void TightenEnds(Placed[] placed, KeyFacts facts, Dictionary<string, int> numbers)
     {
         long[] ends = new long[numbers.Count + 1];
@@ -192,8 +187,8 @@ internal sealed class SearchProblem
             .OrderBy(entry => entry.From)];
         optional =
         [
-            // A deletion conditional on a revision that no known write created may have met an unseen put. Here it counts as unconditional, which can only
-            // make the check more lenient.
+            // A deletion conditional on a revision that no known write created may have matched a put that no client saw. Here the deletion counts as
+            // unconditional, which can only make the check more lenient.
             [.. needed.Where(entry => entry is { Effect: Effect.Delete }
                 && (entry.Requirement != Requirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],
             [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Any })],
